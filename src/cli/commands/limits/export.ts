@@ -7,6 +7,7 @@ import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { expandHome } from '../../expand-home.ts'
 import type { AccessOptions } from '../../node-client.ts'
 import { streamRequest } from '../../node-stream.ts'
+import { hasGrants } from './grants.ts'
 import { PATH } from './selection.ts'
 
 interface ExportOptions extends AccessOptions {
@@ -24,6 +25,10 @@ export async function exportFile(
   await streamRequest(admin, { path }, access, (body) => {
     return out === undefined ? printAll(body, terminal) : save(body, expandHome(out))
   })
+  if (await hasGrants(admin, access))
+    terminal.printError(
+      'warning: an export has no grants: "weir limits grants" lists them, and "weir backup" saves them',
+    )
   return 'ok'
 }
 

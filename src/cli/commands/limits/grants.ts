@@ -3,6 +3,7 @@ import type { ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
 import type { GrantPage, GrantView } from '../../../control/managed/grants/grant-view.ts'
 import type { LimitsInput } from '../../../rules/limits-input.ts'
+import type { AccessOptions } from '../../node-client.ts'
 import { readAdmin, requestObject } from '../../node-requests.ts'
 import { printTable } from '../../print-list.ts'
 import { type AboutChange, changeQuery, type SelectionOptions } from './selection.ts'
@@ -62,6 +63,15 @@ export async function showGrants(options: SelectionOptions, terminal: Terminal):
     terminal.print('', countText(grants.length, 'grant'))
   }
   return 'ok'
+}
+
+/** Never rejects, because a node of release 0.5.0 has no such list. */
+export function hasGrants(admin: string, access: AccessOptions): Promise<boolean> {
+  const request = { method: 'GET', path: `${PATH}?limit=1` } as const
+  return requestObject<GrantPage>(admin, request, access, 'grants').then(
+    ({ grants }) => grants.length > 0,
+    () => false,
+  )
 }
 
 function rowOf(grant: GrantView): string[] {

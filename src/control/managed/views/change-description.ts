@@ -31,7 +31,12 @@ export function describeChange(
       entry !== undefined && isOfOneKey(entry)
         ? limits.toOverride(entry)
         : findOverride(limits, id, target)
-    const before = currentOverride(limits, id) ?? findOverride(limits, id, target)
+    // Expired limits can be removed, but new ones do not take their place.
+    const before = [currentOverride(limits, id), findOverride(limits, id, target)].find(
+      (one) =>
+        one !== undefined &&
+        (entry === undefined || limits.nowMs() < (one.expiresMs ?? Number.POSITIVE_INFINITY)),
+    )
     // Both sides get the same name, because the stored entry may have only the hash of the key.
     const key = target.key ?? target.keyHash
     const [change, ...others] = differences(withOverride(before, key), withOverride(after, key))

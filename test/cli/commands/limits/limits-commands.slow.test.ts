@@ -290,3 +290,30 @@ test('limits grant adds to a quota once, until limits revoke', async () => {
   expect(await weir('revoke', ...grant)).toContain('is revoked')
   expect(await limitOf('per-user', 'acme')).toBe(50)
 })
+
+test('limits set does not present an expired block as the former limits', async () => {
+  await weir('block', ...ACME, '--until', '2001-01-01')
+  expect(await weir('set', ...ACME, '--limits', '9/m')).toContain('is added: 9/m burst 9, instead')
+})
+
+test('limits export says that it leaves out grants', async () => {
+  await weir('set', ...ACME, '--limits', '50/year')
+  await weir('export')
+  expect(terminal.errors).toEqual([])
+  await weir('grant', ...ACME, '--id', 'ticket-1', '--amount', '7')
+  await weir('export')
+  expect(terminal.errors).toEqual([expect.stringContaining('an export has no grants')])
+})
+
+test('limits history has no row without a name for a restored removal', async () => {
+  const backup = join(folder, 'removal.backup')
+  await weir('set', ...ACME, '--limits', '50/year')
+  await weir('rm', ...ACME)
+  expect(await run(['backup', backup, '--admin', admin], terminal)).toBe('ok')
+  node = await nodes.create({ ...SMALL_TABLES, name: 'next', rules: RULES })
+  admin = await node.listenAdmin('127.0.0.1:0')
+  expect(await run(['restore', backup, '--admin', admin], terminal)).toBe('ok')
+  expect(await weir('history')).not.toContain('(unknown)')
+  expect(terminal.errors.at(-1)).toContain('not listed: 1 removal')
+  expect(await weir('history', ...ACME)).toMatch(/per-user +acme .* removed/)
+})
