@@ -25,7 +25,6 @@ var periodUnits = []struct {
 	name    string
 	seconds int64
 }{
-	{"year", 366 * daySeconds}, {"month", 31 * daySeconds}, {"week", 7 * daySeconds},
 	{"day", daySeconds}, {"hour", hourSeconds}, {"minute", minuteSeconds},
 }
 
@@ -67,16 +66,19 @@ func limitWords(policy, policies string) string {
 	}
 	// The pattern admits only numbers that fit.
 	seconds, _ := strconv.ParseInt(quota[2], 10, 64)
+	// A longer window may be a calendar's: a month has that of 31 days, and a day can have 25 hours.
+	if seconds > daySeconds {
+		return "of " + count
+	}
 	return fmt.Sprintf("of %s per %s", count, periodWords(seconds))
 }
 
 func periodWords(seconds int64) string {
 	for _, unit := range periodUnits {
-		// The window of a calendar includes the hour by which clocks are set back.
-		if seconds == unit.seconds || (unit.seconds >= daySeconds && seconds == unit.seconds+hourSeconds) {
+		if seconds == unit.seconds {
 			return unit.name
 		}
-		if unit.seconds <= daySeconds && seconds%unit.seconds == 0 {
+		if seconds%unit.seconds == 0 {
 			return fmt.Sprintf("%d %ss", seconds/unit.seconds, unit.name)
 		}
 	}

@@ -1,4 +1,4 @@
-/** Rules read a number as its digits, and a `Date` in ISO 8601. */
+/** Rules read a number as its digits, and a `Date` as a billing day. Clients send it in ISO 8601. */
 export type DescriptorValue = string | number | bigint | Date
 export type DescriptorValues = Readonly<Record<string, DescriptorValue>>
 

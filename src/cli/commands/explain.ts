@@ -14,6 +14,7 @@ import { NO_VERDICT_CAUSES, type NoVerdict } from '../../insight/keys/no-verdict
 import type { RefusalsOfKey } from '../../insight/keys/refusals/key-refusals.ts'
 import type { Mode } from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
+import { UNIT_MS } from '../../rules/values/duration.ts'
 import type { PartitionInspection } from '../../runtime/node-api.ts'
 import type { AccessOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
@@ -34,10 +35,8 @@ interface ExplainCommandOptions extends AccessOptions {
   readonly output: OutputFormat
 }
 
-const MS_PER_SECOND = 1_000
 export const ASSUMED_TIER = 'the tier is assumed: give --descriptor if the key has another one'
-export const LAST_LIMITS =
-  'the limits are those of its last check: give --limits if the key has others'
+const LAST_LIMITS = 'the limits are those of its last check: give --limits if the key has others'
 
 /** Why there is no verdict, and how to get one. */
 export function noVerdictText({ cause, tierFrom = '' }: NoVerdict): string {
@@ -58,7 +57,7 @@ export async function explain(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const { output } = options
-  const answer = await requestExplained<ExplainedAnswer>(options, requestBody(options), 'explain')
+  const answer = await requestExplained(options)
   if (output === 'json') {
     terminal.print(JSON.stringify(answer))
     return 'ok'
@@ -75,20 +74,17 @@ export async function explain(
 }
 
 /** Asks again if the node says that the checks of the key bring their own limits. */
-export async function requestExplained<Answer extends { readonly explain?: Explanation }>(
-  options: AccessOptions & { readonly url: string },
-  body: object,
-  field: keyof Answer & string,
-): Promise<Answer> {
+async function requestExplained(options: ExplainCommandOptions): Promise<ExplainedAnswer> {
+  const body = requestBody(options)
   const ask = (more = {}) => {
     const request = { method: 'POST', path: '/v1/check', body: { ...body, ...more } } as const
-    return requestObject<Answer>(options.url, request, options, field)
+    return requestObject<ExplainedAnswer>(options.url, request, options, 'explain')
   }
   const first = await ask()
-  const { lastLimits, noVerdict } = first.explain?.rules[0] ?? {}
+  const { lastLimits, noVerdict } = first.explain.rules[0] ?? {}
   if (lastLimits === undefined || noVerdict !== undefined) return first
   const second = await ask({ limits: lastLimits })
-  Object.assign(second.explain?.rules[0] ?? {}, { lastLimits })
+  Object.assign(second.explain.rules[0] ?? {}, { lastLimits })
   return second
 }
 
@@ -146,20 +142,27 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
   ]
 }
 
-function causeLines({ blockedForMs, inDebtForMs, tier }: RuleExplanation): string[] {
+function causeLines({ blockedForMs, inDebtForMs, tier, noVerdict }: RuleExplanation): string[] {
   const reach = tier === undefined ? '' : ', in all tiers'
   return [
     ...(blockedForMs
-      ? [`  blocked after a refusal for another ${secondsText(blockedForMs)}${reach}`]
+      ? [`  blocked after a refusal for another ${waitText(blockedForMs)}${reach}`]
       : []),
-    ...(inDebtForMs
-      ? [`  in debt: the key owes tokens for another ${secondsText(inDebtForMs)}`]
+    ...(inDebtForMs && !noVerdict
+      ? [`  in debt: the key owes tokens for another ${waitText(inDebtForMs)}`]
       : []),
   ]
 }
 
-function secondsText(ms: number): string {
-  return `${(ms / MS_PER_SECOND).toFixed(1)} s`
+/** `24.0 s`. Above an hour `16 days 14 hours 5 minutes`, rounded up. */
+function waitText(ms: number): string {
+  if (ms <= UNIT_MS.h) return `${(ms / UNIT_MS.s).toFixed(1)} s`
+  const minutes = Math.ceil(ms / UNIT_MS.m)
+  const hours = Math.floor(minutes / 60)
+  return Object.entries({ day: Math.floor(hours / 24), hour: hours % 24, minute: minutes % 60 })
+    .filter(([, count]) => count > 0)
+    .map(([unit, count]) => countText(count, unit))
+    .join(' ')
 }
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {
@@ -206,7 +209,7 @@ function limitText({ limit, inUse, nodes }: LimitExplanation, isPerRegion = fals
 
 function decisionLines(answer: ExplainedAnswer): string[] {
   const { allowed, reason, rule, remaining, limit, resetMs, consistency, overshootBound } = answer
-  const wait = answer.retryAfterMs > 0 ? `, retry in ${secondsText(answer.retryAfterMs)}` : ''
+  const wait = answer.retryAfterMs > 0 ? `, retry in ${waitText(answer.retryAfterMs)}` : ''
   const { noVerdict, blockedForMs, mode } = answer.explain.rules[0] ?? {}
   // Shadow mode and a block apply whatever the limits are. But the application ignores shadow mode.
   if (noVerdict && mode === 'shadow' && noVerdict.cause !== 'application')
@@ -218,7 +221,7 @@ function decisionLines(answer: ExplainedAnswer): string[] {
     (explanation) => explanation.rule === rule && explanation.mode === 'shadow',
   )
   const decision = remaining > 0 || inShadow ? 'ALLOW' : 'DENY'
-  const refill = resetMs === 0 ? '' : `, full again in ${secondsText(resetMs)}`
+  const refill = resetMs === 0 ? '' : `, full again in ${waitText(resetMs)}`
   return [
     `=> ${decision} ${remaining} of ${limit} left of ${rule}${refill}; ${consistency}, overshoot bound ${overshootBound}`,
   ]

@@ -1,6 +1,7 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
 import { currentRelease } from '../../base/release.ts'
+import { blockCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { Driver } from '../../runtime/driver.ts'
 import { parseGrant } from '../managed/grants/grant.ts'
 import { parseEntry } from '../managed/limit-entry.ts'
@@ -167,6 +168,22 @@ export class BackupWriter {
         lostCopies.members.filter((id) => !unreachable.includes(id)),
         'ended together, so the cluster itself may have lost keys: restore an earlier backup',
       ),
+      ...this.#missingRuleWarnings(),
+    ]
+  }
+
+  /** With their counts in the backup, a rule that is removed on purpose would fail restores for months. */
+  #missingRuleWarnings(): string[] {
+    const { book, core } = this.#dependencies.driver
+    const { peerMetadata } = core.replica
+    const members = [peerMetadata.own, ...peerMetadata.descriptions()]
+    const missing = new Set(members.flatMap((one) => one?.counters?.idle ?? []).map(ruleNameOf))
+    for (const { name } of book.definitions) missing.delete(name)
+    // The counters of blocks do not begin with the name of their rule.
+    missing.delete(ruleNameOf(blockCounterName('')))
+    if (missing.size === 0) return []
+    return [
+      `the rules lacked ${listNames([...missing])}, whose counts are not in the backup: if that is a mistake, correct the rules and take another backup`,
     ]
   }
 }

@@ -109,7 +109,8 @@ async function searchTiers(node: AskedNode, check: RuleCheck) {
   const possible = book.possibleTiers(check.rule, check.descriptor)
   const last =
     possible.length === 0 ? undefined : await node.checks.lastTiers.find(check.rule, check.key)
-  const asked = last === undefined ? possible : [last ?? (book.tierOf(check.rule) as string)]
+  const only = last === null ? node.checks.lastTiers.assume(check.rule, check.key) : last
+  const asked = only === undefined ? possible : [only]
   const found = await Promise.all(
     asked.map(async (tier): Promise<TierOfKey[]> => {
       const answer = await node.checks[last === null ? 'suppose' : 'peek']({ ...check, tier })

@@ -6,7 +6,7 @@ import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { HeaderFamily, RuleDefinition } from '../../rules/definition.ts'
 import { retryAfterSeconds } from '../../rules/evaluation/denial-text.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import { calendarWindowMs } from '../../rules/values/calendar-unit.ts'
+import { calendarWindowMs, parseCalendarName } from '../../rules/values/calendar-unit.ts'
 
 export type { HeaderFamily } from '../../rules/definition.ts'
 
@@ -102,6 +102,13 @@ export class RateLimitHeaders {
   /** The name of the limit that the numbers of the answer describe. */
   policyNameFor(answer: HeaderInput): string {
     return this.#fieldsFor(answer)?.policyNames[answer.limitIndex] ?? answer.rule
+  }
+
+  /** Such as `month`, if that limit follows a calendar. */
+  calendarUnitFor(answer: HeaderInput): string | undefined {
+    const algorithm = this.#fieldsFor(answer)?.limits[answer.limitIndex]?.algorithm
+    if (algorithm?.type !== 'calendar-window') return undefined
+    return parseCalendarName(algorithm.calendar.name).unit
   }
 
   #addHeaders(answer: HeaderInput, headers: Record<string, string>): void {

@@ -1,3 +1,4 @@
+import { descriptorText } from '../../base/descriptor-values.ts'
 import {
   BLOCKED,
   type Counting,
@@ -67,7 +68,7 @@ export function findLimits(
     addGrants(entry, matched, nowMs)
   const { name, billingDay: template } = entry.rule
   if (template === undefined) return matched
-  const given = expandText(template, name, facts)
+  const given = expandText(template, name, facts, descriptorText)
   const billingDay = matched.override?.billingDay ?? (given.type === 'key' ? given.key : '')
   return Object.assign(matched, { billingDay })
 }

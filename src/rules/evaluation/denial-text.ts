@@ -16,6 +16,8 @@ export interface DeniedCheck {
   readonly policy: string
   /** The header fields of the response, in lower case. The text shows no limit that they hide. */
   readonly headers?: Readonly<Record<string, string>>
+  /** Such as `month`, if the limit is known to follow a calendar. The header fields do not say so. */
+  readonly calendarUnit?: string | undefined
   /** Default: the time of this process. */
   readonly nowMs?: number | undefined
 }
@@ -28,9 +30,6 @@ const DATED_S_MAX = 100 * 366 * DAY_S
 /** An answer that arrives this late still names midnight, and not 00:01. */
 const LATE_S_MAX = 2
 const UNITS = [
-  ['year', 366 * DAY_S],
-  ['month', 31 * DAY_S],
-  ['week', 7 * DAY_S],
   ['day', DAY_S],
   ['hour', HOUR_S],
   ['minute', MINUTE_S],
@@ -58,18 +57,20 @@ export function denialText(check: DeniedCheck): string {
 }
 
 /** `of 1,000 per month`, or the name unless `RateLimit-Policy` has exactly one limit with it. */
-function limitWords({ policy, headers }: DeniedCheck): string {
+function limitWords({ policy, headers, calendarUnit }: DeniedCheck): string {
   const [, parameters = '', twin] = (headers?.['ratelimit-policy'] ?? '').split(`"${policy}"`)
   const [, count, window] = /^;q=([1-9]\d*);w=([1-9]\d{0,14})/.exec(parameters) ?? []
   if (count === undefined || twin !== undefined) return `"${policy}"`
-  return `of ${count.replace(/\B(?=(\d{3})+$)/g, ',')} per ${periodWords(Number(window))}`
+  const quota = `of ${count.replace(/\B(?=(\d{3})+$)/g, ',')}`
+  if (calendarUnit !== undefined) return `${quota} per ${calendarUnit}`
+  // A longer window may be a calendar's: a month has that of 31 days, and a day can have 25 hours.
+  return Number(window) > DAY_S ? quota : `${quota} per ${periodWords(Number(window))}`
 }
 
 function periodWords(seconds: number): string {
   for (const [unit, length] of UNITS) {
-    // The window of a calendar includes the hour by which clocks are set back.
-    if (seconds === length || (length >= DAY_S && seconds === length + HOUR_S)) return unit
-    if (length <= DAY_S && seconds % length === 0) return `${seconds / length} ${unit}s`
+    if (seconds === length) return unit
+    if (seconds % length === 0) return `${seconds / length} ${unit}s`
   }
   return seconds === 1 ? 'second' : `${seconds} seconds`
 }

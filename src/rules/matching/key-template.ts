@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import { hasRawBytes } from '../../base/byte-text.ts'
-import { descriptorText } from '../../base/descriptor-values.ts'
 import { quote } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
@@ -128,9 +127,15 @@ function parsePrefix(text: string, lengths: string): Variable | string {
 
 /**
  * Replaces the variables of a template, without encoding the result as a key. Also used for other
- * names, such as that of a tier.
+ * names, such as that of a tier. In the library, a descriptor can have any type. `toText` converts it; by
+ * default `+` does, on which the keys of stored counts depend.
  */
-export function expandText({ parts }: KeyTemplate, rule: string, facts: RequestFacts): Expansion {
+export function expandText(
+  { parts }: KeyTemplate,
+  rule: string,
+  facts: RequestFacts,
+  toText?: (value: string) => string | undefined,
+): Expansion {
   let key = ''
   for (const [index, part] of parts.entries()) {
     if (typeof part === 'string') {
@@ -141,7 +146,9 @@ export function expandText({ parts }: KeyTemplate, rule: string, facts: RequestF
     if (value === undefined) return { type: 'missing', missing: variableText(part) }
     const next = parts[index + 1]
     const needsEscape = typeof next === 'string' && index + 2 < parts.length
-    key += needsEscape ? escapeSeparator(value, next) : value
+    let text = ''
+    text += toText?.(value) ?? value
+    key += needsEscape ? escapeSeparator(text, next) : text
   }
   return { type: 'key', key }
 }
@@ -186,7 +193,7 @@ function variableValue(variable: Variable, rule: string, facts: RequestFacts): s
     case 'cookie':
       return facts.cookie(variable.name)
     case 'descriptor':
-      return descriptorText(facts.descriptor(variable.name))
+      return facts.descriptor(variable.name)
     default: {
       const value = facts[variable.type]
       return value === undefined ? undefined : canonicalValue(variable, value)

@@ -98,7 +98,9 @@ export function findMismatch(
     if (mismatch !== undefined) return mismatch
   }
   for (const [name, expected] of pattern.descriptors ?? []) {
-    const value = descriptorText(request.facts.descriptor(name))
+    const given = request.facts.descriptor(name)
+    // A `Date` of the library matches only `*`.
+    const value = typeof given === 'object' ? given : descriptorText(given)
     if (value === undefined || !matchesValue(expected, value)) {
       return { why: 'descriptor', detail: `${name} is ${value ?? 'missing'}, not ${expected}` }
     }

@@ -45,6 +45,12 @@ export class LastTiers {
     return reports[0]?.value ?? null
   }
 
+  /** For a key without a known check: the default tier, or the first that counts if the default does not. */
+  assume(rule: string, key: string): string | undefined {
+    const tiers = this.#countedTiers(rule, key).map(({ tier }) => tier)
+    return tiers.find((tier) => tier === this.#driver.book.tierOf(rule)) ?? tiers[0]
+  }
+
   #countedTiers(name: string, key: string): readonly Matched[] {
     return this.#driver.book
       .inEachTier(name, key, this.#driver.timeMs())

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { verifyBackup } from '../../../src/control/backups/backup-format.ts'
 import { DisklessCluster } from '../../support/backups/diskless-cluster.ts'
 import { API, DAY_MS, KEYS, QUOTA, quotaRules } from '../../support/backups/quotas.ts'
 
@@ -188,4 +189,23 @@ test.each([
   await loseAndRestore(cluster, check)
   const read = await cluster.until(cluster.first.checks.usage({ ...check, keys: KEYS }))
   expect(read).toMatchObject(KEYS.map(() => ({ usage: [{ used: 105, previous: { used: 77 } }] })))
+})
+
+test('a backup warns that it lacks the counts of a missing rule, until the rule is back', async () => {
+  const rules = tierRules({ block: '1h' })
+  const cluster = await DisklessCluster.start(2, { rules })
+  await cluster.use(KEYS, 100, PRO)
+  await cluster.until(cluster.first.checks.check({ ...FREE, key: 'blocked', cost: 200 }))
+  await cluster.until(cluster.first.checks.check({ ...FREE, key: 'blocked' }))
+  const warningsWith = async (rules: object) => {
+    cluster.settings = { rules }
+    await cluster.deploy()
+    await cluster.pause(2_000)
+    return (await verifyBackup([await cluster.backup()])).warnings
+  }
+  expect(await warningsWith(quotaRules({ name: 'apj' }))).toEqual([
+    expect.stringContaining('the rules lacked api, whose counts are not in the backup'),
+  ])
+  expect(await warningsWith(rules)).toEqual([])
+  expect(await cluster.remaining(KEYS, PRO)).toEqual([900])
 })

@@ -6,9 +6,11 @@ import { join } from 'node:path'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { run } from '../../../src/cli/program.ts'
 import type { LimitsInput } from '../../../src/rules/limits-input.ts'
 import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
 import { outputOf } from '../../cli/command-output.ts'
+import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { closeNodes, type RegionalNode, startNodes } from '../../compose/regions/regional-nodes.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
@@ -71,10 +73,11 @@ describe('a customer whose tier is not known', () => {
       'in tier team: 1000000/month: 1501 used',
     )
     expect(await weir('usage', '--tier', 'tean')).toMatch(/^rejected.*"tean".*team/s)
-    for (const command of ['explain', 'peek', 'usage', 'explain']) {
+    for (const command of ['explain', 'usage', 'explain']) {
+      expect(await weir('peek')).toMatch(/^denied.*retryAfterMs +1432795000.*over_limit/s)
       const text = await weir(command)
       expect(text).toMatch(/^ok.*if its tier is team: 1501 used of 1000000\/month/s)
-      expect(text).not.toMatch(/DENY|ALLOW|left/)
+      expect(text).not.toMatch(/DENY|ALLOW|left|debt/)
       expect(await fetchJson(`${admin}/api/v1/debug?rule=api&key=acme`)).toMatchObject({
         noVerdict: { cause: 'tier' },
       })
@@ -91,6 +94,21 @@ describe('a customer whose tier is not known', () => {
     expect(await weir('reset')).toBe('ok\n**reset: the key has all its tokens again**')
     expect(await node.check(inTier('team', 0))).toMatchObject({ remaining: 1_000_000 })
   })
+
+  test.each(['free', 'staff'])(
+    'is refused by peek, with a note, if the default is %s',
+    async (tier) => {
+      const before = await start({ ...TOGETHER, tier_default: tier })
+      await before.node.check(inTier('free', 1_000))
+      const { url } = await restart(before)
+      const terminal = new RecordedTerminal()
+      expect(await run(['peek', '--rule', 'api', '--key', 'acme', '--url', url], terminal)).toBe(
+        'denied',
+      )
+      expect(terminal.printed[0]).toContain('0 of 1000 left in tier free; the tier is assumed')
+      expect(terminal.errors[0]).toMatch(/assumes tier free, .* --descriptor plan=TIER$/m)
+    },
+  )
 
   test('is denied during a block, which applies in all tiers', async () => {
     const before = await start({ ...TOGETHER, block: '1h' })
@@ -137,6 +155,13 @@ describe('a key with limits in requests', () => {
     },
   )
 
+  test('is shown by peek as it is typed, with a note', async () => {
+    const { node, weir } = await start(OF_REQUESTS)
+    await node.check({ rule: 'api', key: 'acme', cost: 3, limits: LIMITS[0] })
+    expect(await weir('peek')).toMatch(/^ok\W+not limited.*note: .* --limits/s)
+    expect(await weir('peek', '--limits', '3/d')).toMatch(/^denied\W+0 of 3 left(?!.*note)/s)
+  })
+
   test('is not shown with its grant twice', async () => {
     const { node, admin, weir } = await start({ ...OF_REQUESTS, limits: [{ rate: '9/month' }] })
     const grant = ['--rule', 'api', '--key', 'acme', '--amount', '5', '--id', 'a', '--admin', admin]
@@ -182,4 +207,12 @@ describe('a key with limits in requests', () => {
     }
     expect(await get()).toBe(200)
   })
+})
+
+test('explain says long waits in words', async () => {
+  const { node, weir } = await start({ limits: [{ rate: '1/month' }], block: '3601s' })
+  await node.check({ rule: 'api', key: 'acme' })
+  expect(await weir('explain')).toContain('full again in 16 days 14 hours;')
+  await node.check({ rule: 'api', key: 'acme' })
+  expect(await weir('explain')).toContain('for another 1 hour 1 minute\n')
 })

@@ -107,7 +107,7 @@ test('a customer who had only limits of their own is neither refused nor charged
   await manage('limits', 'rm')
   await expect.poll(peek, SOON).toMatch(/^\W*5 of 20 left/)
   expect(await ask('explain')).toMatch(/is pro: 15 used of 20\/day.*=> UNKNOWN the tier/s)
-  expect(await ask('peek')).toMatch(/^\W*the tier of this key is not known/)
+  expect(await ask('peek')).toMatch(/^\W*5 of 20 left in tier pro; the tier is assumed/)
   expect(await manage('reset')).toContain('all its tokens again')
   expect(await peek()).toMatch(/^\W*20 of 20 left/)
   await manage('limits', 'set', '--limits', '200/day')

@@ -35,5 +35,17 @@ test('a node and a middleware name the quota and the date of its renewal', async
   const client = createClient({ url, onFailure: 'closed', deadlineMs: PATIENCE_MS })
   const limit = rateLimit({ client, rule: 'api', key: () => 'acme' })
   const response = await limit(new Request(url), () => new Response())
-  expect(await response.json()).toMatchObject({ detail, 'violated-policies': ['api/2'] })
+  expect(await response.json()).toMatchObject({
+    detail: detail.replace(' per month', ''),
+    'violated-policies': ['api/2'],
+  })
+})
+
+test.each(['10/31d', '10/25h', '10/366d'])('%s is not taken for a calendar', async (rate) => {
+  const rules = { rules: [{ name: 'api', limits: [{ rate }] }] }
+  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  await node.check({ rule: 'api', key: 'acme', cost: 10 })
+  const url = await node.listen('127.0.0.1:0')
+  const gate = await outputOf('gate', '--rule', 'api', '--key', 'acme', '--url', url, '-o', 'json')
+  expect(gate.join()).toContain('The limit of 10 is used up until')
 })

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode } from '../../../src/index.ts'
+import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
@@ -12,6 +13,13 @@ const rules = {
   rules: [
     { name: 'api', limits, billing_day: '{descriptor.since}' },
     { name: 'fixed', limits, billing_day: '202601170930' },
+    {
+      name: 'year',
+      limits,
+      match: { descriptor: { at: '2026*' } },
+      key: '{descriptor.at}:{rule}',
+    },
+    { name: 'any', limits, match: { descriptor: { at: '*' } }, key: '{descriptor.at}' },
   ],
 }
 
@@ -69,4 +77,14 @@ test('a stored time without separators stays valid, with a warning', async () =>
   expect(`${await outputOf(...words.split(' '), '--admin', admin)}`).toMatch(/^ok.*which is 1976-/)
   for (const rule of ['api', 'fixed'])
     expect(await node.check({ ...CHECK, rule })).toMatchObject({ allowed: true })
+})
+
+test('a Date in the library has the key and the rules that it has in release 0.5.0', async () => {
+  const node = await start()
+  const facts = factsFromDescriptors(() => undefined)
+  const at = new Date('2026-01-31T09:30Z')
+  expect(await node.checkRequest({ ...facts, descriptor: () => at })).toMatchObject({ rule: 'any' })
+  expect(await node.check({ rule: 'any', key: `${at}` })).toMatchObject({ remaining: 98 })
+  await node.checkRequest({ ...facts, descriptor: () => 2026 })
+  expect(await node.check({ rule: 'year', key: '2026:year' })).toMatchObject({ remaining: 98 })
 })

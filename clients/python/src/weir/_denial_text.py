@@ -11,14 +11,7 @@ _DATED_S_MAX = 100 * 366 * _DAY_S
 """A debt can end later than any date."""
 _LATE_S_MAX = 2
 """An answer that arrives this late still names midnight, and not 00:01."""
-_UNITS = {
-    "year": 366 * _DAY_S,
-    "month": 31 * _DAY_S,
-    "week": 7 * _DAY_S,
-    "day": _DAY_S,
-    "hour": _HOUR_S,
-    "minute": _MINUTE_S,
-}
+_UNITS = {"day": _DAY_S, "hour": _HOUR_S, "minute": _MINUTE_S}
 
 
 def denial_text(reason: str, policy: str, policies: str, wait_ms: float, now_s: float) -> str:
@@ -45,14 +38,15 @@ def _limit_words(policy: str, policies: str) -> str:
     quota = re.match(r";q=([1-9]\d{0,14});w=([1-9]\d{0,14})", policies.partition(name)[2])
     if quota is None or policies.count(name) > 1:
         return name
-    return f"of {int(quota[1]):,} per {_period_words(int(quota[2]))}"
+    words, seconds = f"of {int(quota[1]):,}", int(quota[2])
+    # A longer window may be a calendar's: a month has that of 31 days, and a day can have 25 hours.
+    return words if seconds > _DAY_S else f"{words} per {_period_words(seconds)}"
 
 
 def _period_words(seconds: int) -> str:
     for unit, length in _UNITS.items():
-        # The window of a calendar includes the hour by which clocks are set back.
-        if seconds == length or (length >= _DAY_S and seconds == length + _HOUR_S):
+        if seconds == length:
             return unit
-        if length <= _DAY_S and seconds % length == 0:
+        if seconds % length == 0:
             return f"{seconds // length} {unit}s"
     return "second" if seconds == 1 else f"{seconds} seconds"

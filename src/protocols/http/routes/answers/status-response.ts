@@ -58,5 +58,12 @@ function toDenialProblem(
   }
   const { reason, retryAfterMs } = answer
   const policy = headers.policyNameFor(answer)
-  return deniedCheckProblem({ reason, retryAfterMs, policy, headers: fields, nowMs: headers.nowMs })
+  return deniedCheckProblem({
+    reason,
+    retryAfterMs,
+    policy,
+    calendarUnit: headers.calendarUnitFor(answer),
+    headers: fields,
+    nowMs: headers.nowMs,
+  })
 }

@@ -103,7 +103,9 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
         if (found === undefined || !('rule' in input)) return checks.check(input)
         const completed = { ...input, tier: found.tier }
         const mayHaveOtherLimits = (found.noVerdict ?? found.limits) !== undefined
-        return mayHaveOtherLimits ? checks.suppose(completed) : checks.check(completed)
+        return mayHaveOtherLimits
+          ? checks.suppose(completed).then(refuseExcess)
+          : checks.check(completed)
       }
       const waits = asksToWait(headers) && Boolean(body.maxWaitMs)
       const result = await (waits ? heldRequests.hold(reply.raw, check) : atEndOfTurn(check()))
@@ -172,6 +174,14 @@ async function addReports(
       Object.assign(one, { noVerdict, lastLimits: limits })
     }),
   )
+}
+
+/** A reading refuses nothing, but a check does if its key has used more than the limit. */
+function refuseExcess(result: RuleCheckResult): RuleCheckResult {
+  if (result.type === 'rejected' || !result.allowed) return result
+  const { used = 0, limit, resetMs, matched } = result
+  if (used <= limit || matched?.rule.mode === 'shadow') return result
+  return { ...result, allowed: false, reason: 'over_limit', retryAfterMs: resetMs }
 }
 
 /** A check without cost is over the limit only if its key is blocked or owes tokens. */
