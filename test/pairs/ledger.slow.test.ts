@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Checks } from '../../src/runtime/checks/checks.ts'
 import { playModel } from '../model/random-sequences.ts'
+import { drawWithGrants, FIRST_OVERSHOOT_SEED } from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
 import { play } from './ledger/play.ts'
 import type { Sequence } from './ledger/sequence.ts'
@@ -32,6 +33,12 @@ test('the ledger finds a wrong count, and reports the steps that it needs', asyn
     '    wrong: remaining: 31, expected 30: the key has used 30 of 60',
   ])
 })
+
+test('grants raise a month beside the other features', async () => {
+  const seeds = { firstSeed: FIRST_OVERSHOOT_SEED, sequences: 20, isBrief: true }
+  const { failures } = await playModel({ ...LEDGER, draw: drawWithGrants }, seeds)
+  expect(failures.join('\n')).toBe('')
+}, 120_000)
 
 test('a refund right after a reload gives tokens back to a lowered bucket', async () => {
   const properties = { adapt: { down_to: '50%', when: { errors: '5%' } } }

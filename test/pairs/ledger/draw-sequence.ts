@@ -27,6 +27,18 @@ export function drawSequence(random: Random, seed: number): Sequence {
   return { key: `key-${random.nextInt(1_000)}`, file: draw.file, steps: draw.steps() }
 }
 
+/** The same for a key that begins with a limit per month, and gets and loses grants between the steps. */
+export function drawWithGrants(random: Random, seed: number): Sequence {
+  const sequence = drawSequence(random, seed)
+  if (!sequence.file.limits.free.some((limit) => isMonthly(limit) && !limit.per))
+    return drawWithGrants(random, seed + 1)
+  const steps = sequence.steps.flatMap((step, at): Step[] => {
+    const action = (['grant', 'grant', 'revoke'] as const)[at === 0 ? 0 : random.nextInt(20)]
+    return action === undefined ? [step] : [step, { action, node: random.nextInt(NODES) }]
+  })
+  return { ...sequence, steps }
+}
+
 /** These are refused with many others, so they would be rare. Every second seed begins with one. */
 const EXCLUSIVE: readonly Feature[] = [
   'regions',

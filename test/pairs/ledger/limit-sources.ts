@@ -1,6 +1,8 @@
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
+import { burstOf, isMonthly, type Limit } from '../../model/limit.ts'
 import {
   type Change,
+  GRANTED,
   type Limits,
   type Properties,
   type RulesFile,
@@ -33,6 +35,7 @@ export class LimitSources implements Asker {
   /** The key is always one of those that have the new limits first. */
   readonly rollouts = new Map<Tier, Limits>()
   isLowered = false
+  hasGrant = false
   readonly first: Properties
 
   constructor(file: RulesFile) {
@@ -64,6 +67,10 @@ export class LimitSources implements Asker {
       case 'lower':
       case 'restore':
         return properties.adapt !== undefined && this.isLowered === (change.action === 'restore')
+      case 'grant':
+        return !this.hasGrant && this.find(this).everywhere.some(isMonthly)
+      case 'revoke':
+        return this.hasGrant
       case 'send':
         return properties.limits_from_request === true
       case 'toggle':
@@ -88,6 +95,7 @@ export class LimitSources implements Asker {
     if (action === 'rollout') this.rollouts.set(tier, change.limits)
     if (['set rule', 'promote', 'abort'].includes(action)) this.rollouts.delete(tier)
     if (action === 'lower' || action === 'restore') this.isLowered = action === 'lower'
+    if (action === 'grant' || action === 'revoke') this.hasGrant = action === 'grant'
     if (action === 'toggle') {
       const { [change.property]: present, ...others } = file.properties
       const added = present === undefined && { [change.property]: this.first[change.property] }
@@ -124,8 +132,12 @@ export class LimitSources implements Asker {
     const counter = this.file.properties.tiers_count ?? tier
     const ofRule = this.file.limits.free
     const inRegion = ofRule.filter(({ per }) => per !== undefined)
+    const raise = (limit: Limit) =>
+      this.hasGrant && isMonthly(limit)
+        ? { ...limit, rate: `${burstOf(limit) + GRANTED}/month` }
+        : limit
     return inRegion.length === ofRule.length
       ? { counter, everywhere: [], inRegion: limits, features }
-      : { counter, everywhere: limits.filter(({ per }) => !per), inRegion, features }
+      : { counter, everywhere: limits.filter(({ per }) => !per).map(raise), inRegion, features }
   }
 }

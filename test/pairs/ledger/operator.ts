@@ -1,10 +1,11 @@
+import { GrantEditor } from '../../../src/control/managed/grants/grant-editor.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { targetOf } from '../../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
 import { REVIEW_MS } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
 import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import type { LimitSources } from './limit-sources.ts'
-import { type Change, type Limits, LOWERED_SHARE, rulesOf } from './sequence.ts'
+import { type Change, GRANTED, type Limits, LOWERED_SHARE, rulesOf } from './sequence.ts'
 
 const OPTIONS = { author: '' }
 const ORDER_MS = 3_600_000
@@ -23,6 +24,7 @@ export class Operator {
   readonly #key: string
   /** The id of the last rollout of each tier. */
   readonly #ids = new Map<string, string>()
+  #grants = 0
 
   constructor(cluster: MemoryCluster, sources: LimitSources, key: string) {
     this.#cluster = cluster
@@ -48,6 +50,9 @@ export class Operator {
       case 'promote':
       case 'abort':
         return this.#endRollout(change.action, change.node)
+      case 'grant':
+      case 'revoke':
+        return this.#editGrant(change.action, change.node)
       case 'lower':
         return this.#lower(change.node)
       case 'restore':
@@ -70,6 +75,17 @@ export class Operator {
         ? editor.remove(managed.idOf(targetOf({ ...target, limits: 'unlimited' })), OPTIONS)
         : editor.set({ ...target, limits }, OPTIONS),
     )
+    return edited.type === 'refused' ? edited.detail : undefined
+  }
+
+  async #editGrant(action: 'grant' | 'revoke', node: number): Promise<string | undefined> {
+    const { control, driver } = this.#cluster.node(node)
+    const { tier, sent: limits } = this.#sources
+    if (action === 'grant') this.#grants += 1
+    const grant = { id: `${this.#grants}`, rule: 'main', key: this.#key, amount: GRANTED }
+    const plan = { limits, descriptors: { plan: tier, since: '2026-05-20' } }
+    const editor = new GrantEditor(control.limits, driver)
+    const edited = await this.#cluster.until(editor[action]({ ...grant, ...plan }, OPTIONS))
     return edited.type === 'refused' ? edited.detail : undefined
   }
 

@@ -12,6 +12,8 @@ export const WAIT_MS = 10_000
 export const LOWERED_SHARE = 0.5
 /** A fifth of the smallest slow burst, so a key that is far from its limits has room for it. */
 export const OVERSHOOT = 12
+/** What a grant adds to each limit per month. */
+export const GRANTED = 40
 
 /** The only limit that refills during a sequence. It gives held checks something to wait for. */
 export const PACE = { rate: '30/s' } as const satisfies Limit
@@ -102,6 +104,8 @@ export type Change =
   | { readonly action: 'set key' | 'set rule'; readonly limits?: Limits; readonly node: number }
   | { readonly action: 'rollout'; readonly limits: Limits; readonly node: number }
   | { readonly action: 'promote' | 'abort' | 'lower' | 'restore'; readonly node: number }
+  /** The key has at most one grant at a time. */
+  | { readonly action: 'grant' | 'revoke'; readonly node: number }
   /** For a moment, the key or its rule is unlimited or blocked, or the rule is off. */
   | { readonly action: 'suspend'; readonly what: 'key' | 'rule'; readonly as: Suspension }
   /** The file adds or removes a property of the rule. */
