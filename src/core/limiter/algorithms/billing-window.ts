@@ -138,8 +138,7 @@ export function findPeriod(
   if (lastEndMs <= nowMs) return { slice, firstSlice: slice, startMs, endMs, tokens: 0 }
 
   const firstSlice = last - SAME_PERIOD_SLICES + 1
-  let tokens = 0
-  for (let at = firstSlice; at <= last; at++) tokens += tokensIn(counters, rows, elsewhere, at)
+  const tokens = tokensOfPeriod(counters, rows, elsewhere, last)
   const lastStartMs = last === slice ? startMs : countedStartMs(periods, day, last, lastEndMs)
   return { slice: last, firstSlice, startMs: lastStartMs, endMs: lastEndMs, tokens }
 }
@@ -173,8 +172,7 @@ export function findEndedPeriod(
     return { slice, firstSlice: slice, startMs, endMs, tokens: 0 }
 
   const firstSlice = last - SAME_PERIOD_SLICES + 1
-  let tokens = 0
-  for (let at = firstSlice; at <= last; at++) tokens += tokensIn(counters, rows, elsewhere, at)
+  const tokens = tokensOfPeriod(counters, rows, elsewhere, last)
   const lastStartMs = last === slice ? startMs : countedStartMs(periods, day, last, endMs)
   return { slice: last, firstSlice, startMs: lastStartMs, endMs, tokens }
 }
@@ -246,6 +244,19 @@ function latestStartMs(
 ): number {
   const later = periods.periodAt(day && day + ZONE_SHIFT_MS_MAX, endMs - 1)
   return Math.max(startMs + ZONE_SHIFT_MS_MAX, later.startMs)
+}
+
+/** The tokens of the period whose newest counts are in the slice `last`. */
+function tokensOfPeriod(
+  counters: SlicedCounters,
+  rows: KeyRows,
+  elsewhere: SlicedTokens | undefined,
+  last: number,
+): number {
+  let tokens = 0
+  for (let at = last - SAME_PERIOD_SLICES + 1; at <= last; at++)
+    tokens += tokensIn(counters, rows, elsewhere, at)
+  return tokens
 }
 
 function tokensIn(

@@ -70,7 +70,7 @@ export class OvershootOwner {
     return placement.owner(hashHi) === self.id
   }
 
-  /** The admissions of a rule that no longer exists are dropped, like its counts. */
+  /** The admissions of a missing rule are dropped, because its limits are not known. */
   book({ rule, key, cost, admittedMs, billingDay }: Admission, nowMs: number): void {
     const state = this.#dependencies.limiter.rule(rule)
     if (state === undefined) return
