@@ -92,8 +92,9 @@ type requestBody struct {
 	Limits      []Limit           `json:"limits,omitempty"`
 	MaxWaitMs   int64             `json:"maxWaitMs,omitempty"`
 	ForMs       int64             `json:"forMs,omitempty"`
-	// Release 0.4.0 would reject false, too.
-	Usage bool `json:"usage,omitempty"`
+	// Earlier releases would reject false, too.
+	Usage          bool `json:"usage,omitempty"`
+	IncludeBlocked bool `json:"includeBlocked,omitempty"`
 	// Pointers, so that they are also sent if they are empty.
 	Keys  *[]requestBody  `json:"keys,omitempty"`
 	Costs *map[string]int `json:"costs,omitempty"`

@@ -44,6 +44,8 @@ type UsageQuestion struct {
 	// Descriptors and Limits are as in a [Check]. They apply to all keys.
 	Descriptors map[string]string
 	Limits      []Limit
+	// IncludeBlocked also shows what blocked keys have used, under the limits that they have without the block.
+	IncludeBlocked bool
 }
 
 // A UsageKey is a key of a [UsageQuestion]. Its own values have precedence over those for all keys.
@@ -58,7 +60,8 @@ type KeyUsage struct {
 	Key string
 	// Tier is the tier whose limits are shown, if the key has one.
 	Tier string
-	// Usage is empty if the key is unlimited. It is nil if no node with its counts has answered.
+	// Usage is empty if the key is unlimited, or blocked and read without IncludeBlocked.
+	// It is nil if no node with its counts has answered.
 	Usage []LimitUsage
 	// Consistency is exact, bounded, degraded or partitioned.
 	Consistency string
@@ -72,6 +75,7 @@ func (c *Client) Usage(ctx context.Context, question UsageQuestion) ([]KeyUsage,
 		keys[index] = requestBody{Key: validKey(one.Key), Descriptors: one.Descriptors, Limits: one.Limits}
 	}
 	body := requestBody{Rule: question.Rule, Keys: &keys, Descriptors: question.Descriptors, Limits: question.Limits}
+	body.IncludeBlocked = question.IncludeBlocked
 	reply, err := c.send(ctx, call{path: usagePath, body: body, repeatable: true})
 	if reply.Failure != nil {
 		return nil, reply.Failure

@@ -35,6 +35,7 @@ tiers:
   free: { limits: [{ rate: 10/d }, { rate: 100/month }] }
   pro: { limits: [{ rate: 50/d }, { rate: 1000/month }] }
   staff: { limits: unlimited }
+  suspended: { limits: [{ rate: 0/s }] }
 `
 
 /**

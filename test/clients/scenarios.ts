@@ -187,6 +187,15 @@ scenario('does not mention the usage unless it is asked for', async ({ player, n
   }
 })
 
+scenario('reads the usage of a blocked key only on request', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  await player.check({ rule: 'plans', key, cost: 7 })
+  const question = { rule: 'plans', keys: [key], descriptors: { plan: 'suspended' } }
+  expect((await player.usage(question)).keys).toMatchObject([{ usage: [] }])
+  const { keys } = await player.usage({ ...question, includeBlocked: true })
+  expect(keys?.[0]?.usage?.[1]).toMatchObject({ used: 7, remaining: 0, previous: { used: 0 } })
+})
+
 scenario('tells an empty usage from an unknown one', async ({ player, node, key }) => {
   const proxy = await RecordingProxy.start(node.url)
   await player.create({ urls: [proxy.url] })

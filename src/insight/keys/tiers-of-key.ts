@@ -144,7 +144,7 @@ export async function findPresentUsage(
   { rule, key }: RuleCheck,
   { tiers, tier, limits, noVerdict }: LimitsOfKey,
 ): Promise<PresentUsage | undefined> {
-  const read = await checks.usage({ rule, keys: [key], tier, limits })
+  const read = await checks.usage({ rule, keys: [key], tier, limits, includeBlocked: true })
   const [usage] = 'code' in read ? [] : read
   const isAssumed = usage?.tier !== undefined && (tier === undefined || tiers[0]?.assumed)
   return usage && { ...usage, noVerdict, ...(isAssumed && { isTierAssumed: true }) }

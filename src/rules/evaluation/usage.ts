@@ -46,13 +46,18 @@ export interface UsageSubject {
 export interface UsageRequest extends UsageSubject {
   readonly rule: string
   readonly keys: readonly (string | (UsageSubject & { readonly key: string }))[]
+  /** Also shows what blocked keys have used, under the limits that they have without the block. */
+  readonly includeBlocked?: boolean | undefined
 }
 
 export interface KeyUsage {
   readonly key: string
   /** The tier whose limits are shown. Absent if the key has none. */
   readonly tier?: string | undefined
-  /** Empty if the key is unlimited. Absent if no node with its counts has answered. */
+  /**
+   * Empty if the key is unlimited, or blocked and read without `includeBlocked`. Absent if no node with its
+   * counts has answered.
+   */
   readonly usage?: readonly LimitUsage[] | undefined
   readonly consistency: Consistency
 }

@@ -213,11 +213,8 @@ export class Checks {
    * of its last check.
    */
   async suppose(check: ConfiguredCheck): Promise<RuleCheckResult> {
-    // A mere reading looks behind a limit of 0, at the limits that the key has otherwise.
-    const plain = this.#evaluator.prepare(check)
-    if ('code' in plain || plain.checks[0]?.type === 'answered') return this.peek(check)
     const group = this.#evaluator.prepare({ ...check, cost: 0 }, { usage: 'only' })
-    if ('code' in group) return group
+    if ('code' in group || group.checks[0]?.type === 'answered') return this.peek(check)
     const answer = onlyResult(await this.#evaluator.verdicts.decide([group]))
     if (answer.type === 'rejected' || !answer.allowed) return answer
     const { usage = [] } = answer

@@ -9,8 +9,9 @@ import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
  */
 export async function readUsage(
   evaluator: RuleEvaluator,
-  { rule, keys, descriptor, limits, tier }: UsageRequest & { readonly tier?: string | undefined },
+  request: UsageRequest & { readonly tier?: string | undefined },
 ): Promise<KeyUsage[] | Rejection> {
+  const { rule, keys, descriptor, limits, tier, includeBlocked } = request
   if (!Array.isArray(keys) || keys.length > USAGE_KEYS_MAX) {
     const detail = `keys must be a list of at most ${USAGE_KEYS_MAX} keys: ask several times`
     return { type: 'rejected', code: 'invalid_key', detail }
@@ -27,7 +28,7 @@ export async function readUsage(
       descriptor: (name: string) => own.descriptor?.(name) ?? descriptor?.(name),
       limits: own.limits ?? limits,
     }
-    const group = evaluator.prepare(check, { usage: 'only' })
+    const group = evaluator.prepare(check, { usage: 'only', includeBlocked })
     const rejection = 'code' in group ? group : evaluator.verdicts.validate(group)
     if (rejection !== undefined) return atKey(rejection, index)
     groups.push(group as CheckGroup)

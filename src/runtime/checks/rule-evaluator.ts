@@ -53,6 +53,8 @@ export type CheckInput =
 /** What applies to all steps of a check. */
 interface CheckOptions extends Pick<CheckRequest, 'timeoutMs' | 'maxWaitMs' | 'priority'> {
   readonly usage?: UsageOption
+  /** For a mere reading of the usage: see `UsageRequest`. */
+  readonly includeBlocked?: boolean | undefined
 }
 
 const noDescriptor = (): undefined => undefined
@@ -241,7 +243,7 @@ export class RuleEvaluator {
     const known = configured === undefined && check.tier === undefined ? undefined : check
     const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
-    const isRead = matched.isBlocked && options.usage === 'only'
+    const isRead = matched.isBlocked && options.usage === 'only' && options.includeBlocked
     const counted = isRead ? this.#behindBlock(matched, check, limits) : matched
     const prepared = this.#prepareMatched(counted, cost, options)
     if (prepared.type === 'counted' && mayCountHits(limits)) return askingOwner(prepared)

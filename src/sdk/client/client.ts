@@ -63,6 +63,8 @@ export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs' |
 export interface UsageQuestion extends Pick<Check, 'rule' | 'descriptors' | 'limits'> {
   /** Up to 1,000 keys. */
   readonly keys: readonly (string | Pick<Check, 'key' | 'descriptors' | 'limits'>)[]
+  /** Also shows what blocked keys have used, under the limits that they have without the block. */
+  readonly includeBlocked?: boolean | undefined
 }
 
 /** A check whose cost is an estimate. */

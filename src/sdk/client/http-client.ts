@@ -222,6 +222,8 @@ export class HttpClient implements UsageClient {
 
   async usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer> {
     const { rule, limits } = question
+    // Release 0.5.0 would reject false, too.
+    const includeBlocked = question.includeBlocked || undefined
     const descriptors = descriptorTexts(question.descriptors)
     if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
     const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {
@@ -234,7 +236,7 @@ export class HttpClient implements UsageClient {
     return this.#call<UsageAnswer>(
       {
         path: USAGE_PATH,
-        body: JSON.stringify({ rule, keys, descriptors, limits }),
+        body: JSON.stringify({ rule, keys, descriptors, limits, includeBlocked }),
         isRepeatable: true,
         newField: USAGE_PATH,
         parse: ({ body }) => ({

@@ -26,7 +26,7 @@ type command struct {
 	Cost                             *int
 	Limits                           []weir.Limit
 	Descriptors                      map[string]string
-	Usage, Freezes                   bool
+	Usage, Freezes, IncludeBlocked   bool
 	Keys                             []json.RawMessage
 	All                              []command
 	Costs                            map[string]int
@@ -135,7 +135,7 @@ func create(c command) (err error) {
 }
 
 func readUsage(ctx context.Context, c command) (result, error) {
-	question := weir.UsageQuestion{Rule: c.Rule, Descriptors: c.Descriptors, Limits: c.Limits}
+	question := weir.UsageQuestion{Rule: c.Rule, IncludeBlocked: c.IncludeBlocked, Descriptors: c.Descriptors, Limits: c.Limits}
 	for _, text := range c.Keys {
 		var key weir.UsageKey
 		if json.Unmarshal(text, &key.Key) != nil {

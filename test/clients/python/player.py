@@ -25,7 +25,12 @@ import threading
 
 import weir
 
-NAMES = {"onFailure": "on_failure", "deadlineMs": "deadline_ms", "maxWaitMs": "max_wait_ms"}
+NAMES = {
+    "includeBlocked": "include_blocked",
+    "onFailure": "on_failure",
+    "deadlineMs": "deadline_ms",
+    "maxWaitMs": "max_wait_ms",
+}
 loop = None
 if PLATFORM in ("AsyncClient", "uvloop"):
     loop = (__import__("uvloop") if PLATFORM == "uvloop" else asyncio).new_event_loop()

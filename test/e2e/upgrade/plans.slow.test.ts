@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { outputOf } from '../../cli/command-output.ts'
 import { openClient } from '../../support/http/test-servers.ts'
 import { changeLimit } from '../../support/limits/limit-changes.ts'
 import { weir } from '../../support/processes/key-change.ts'
@@ -34,6 +35,12 @@ afterAll(() => cluster?.end())
 function nodeOf(wanted: Version): RealNode {
   return cluster?.running.find(({ version }) => version === wanted)?.node as RealNode
 }
+
+test('weir invoices names the release of a node that is too old', async () => {
+  const list = folderOfTest().write('customers.csv', 'acme\n')
+  const output = await outputOf('invoices', list, '--rule', 'api', '--url', nodeOf('old').url)
+  expect(output.join()).toContain('runs release 0.5.0')
+})
 
 test('a grant is refused, with the release as the reason', async () => {
   const response = await fetch(`${nodeOf('new').admin}/api/v1/grants`, {

@@ -59,7 +59,9 @@ export class Application {
   /** The usage page and the last invoice of all customers, in one request. */
   async read(customers: readonly Customer[]): Promise<void> {
     const keys = customers.map((customer) => checkOf(customer, 0))
-    const read = await this.#cluster.until(this.#nextNode().checks.usage({ rule: 'api', keys }))
+    const read = await this.#cluster.until(
+      this.#nextNode().checks.usage({ rule: 'api', keys, includeBlocked: true }),
+    )
     if ('code' in read) throw new Error(read.detail)
     for (const [at, customer] of customers.entries()) {
       customer.renewUntil(Date.now())

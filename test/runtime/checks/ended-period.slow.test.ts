@@ -11,7 +11,9 @@ const OWN = { limits: [{ rate: '5000/month' }] }
 async function periodsOf(cluster: MemoryCluster, check: RuleCheck): Promise<string> {
   const texts = new Set<string>()
   for (const { checks } of cluster.nodes) {
-    const read = await cluster.until(checks.usage({ ...check, keys: [check.key] }))
+    const read = await cluster.until(
+      checks.usage({ ...check, keys: [check.key], includeBlocked: true }),
+    )
     const { used, previous } = ('code' in read ? undefined : read[0]?.usage?.at(-1)) ?? {}
     texts.add(`${used} after ${previous?.used} in ${previous?.start}/${previous?.end}`)
   }
@@ -100,7 +102,7 @@ describe.each(MONTHS)(
       })
       await skipTo(cluster, endMs)
       const read = await cluster.until(
-        cluster.node().checks.usage({ ...use('pro'), keys: ['acme'] }),
+        cluster.node().checks.usage({ ...use('pro'), keys: ['acme'], includeBlocked: true }),
       )
       expect(read).toMatchObject([
         { usage: [{ remaining: 0 }, { remaining: 0, previous: { used: 300 } }] },

@@ -167,15 +167,21 @@ class Calls:
         *,
         descriptors: Descriptors | None = None,
         limits: Limits | None = None,
+        include_blocked: bool = False,
     ) -> Call[UsageAnswer]:
-        """Reads what up to 1,000 keys have used. It changes nothing, and ignores `on_failure`."""
+        """Reads what up to 1,000 keys have used. It changes nothing, and ignores `on_failure`.
+
+        The usage of a blocked key is empty, unless you set `include_blocked`.
+        """
         if isinstance(keys, str):
             raise TypeError("keys must be a list of keys, not a str: write [key].")
         asked = [one if isinstance(one, UsageKey) else UsageKey(one) for one in keys]
         own = [{"key": fit_key(one.key), **_subject(one.descriptors, one.limits)} for one in asked]
+        # Release 0.5.0 would reject false, too.
+        blocked = {"includeBlocked": True} if include_blocked else {}
         request = Request(
             "/v1/usage",
-            {"rule": rule, "keys": own, **_subject(descriptors, limits)},
+            {"rule": rule, "keys": own, **_subject(descriptors, limits), **blocked},
             lambda body, _: read_keys(body["keys"], [one.key for one in asked]),
             self._deadline,
             is_repeatable=True,

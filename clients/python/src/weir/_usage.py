@@ -70,7 +70,7 @@ class KeyUsage:
     tier: str | None
     """The tier whose limits are shown, if the key has one."""
     usage: list[LimitUsage] | None
-    """Empty if the key is unlimited. None if no node with its counts has answered."""
+    """Empty if the key is unlimited or blocked. None if no node with its counts has answered."""
     consistency: str
     """`exact`, `bounded`, `degraded` or `partitioned`."""
 

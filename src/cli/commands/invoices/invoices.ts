@@ -93,7 +93,13 @@ async function readUsages(
     descriptors,
     limits,
   }))
-  const body = { rule, keys, descriptors: Object.fromEntries(descriptor), limits: options.limits }
+  const body = {
+    rule,
+    keys,
+    descriptors: Object.fromEntries(descriptor),
+    limits: options.limits,
+    includeBlocked: true,
+  }
   try {
     const request = { method: 'POST', path: '/v1/usage', body } as const
     const answer = await requestObject<{ keys: KeyUsage[] | null }>(url, request, options, 'keys')
@@ -101,6 +107,11 @@ async function readUsages(
     return answer.keys
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
+    if (error.message.includes('includeBlocked'))
+      throw new CommandError(
+        `${url} runs release 0.5.0, which shows no ended periods: upgrade it`,
+        { cause: error, exit: error.exit },
+      )
     // The node names a key by its place in the request.
     const toLine = (_: string, at: string) => `line ${batch[Number(at)]?.line}`
     const lines = error.message

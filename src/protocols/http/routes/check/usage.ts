@@ -29,6 +29,12 @@ const RequestBody = strictObject({
       'Each is the text of a key, or an object with the key and its own descriptors or limits.',
   }),
   ...SUBJECT,
+  includeBlocked: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also show what blocked keys have used, under the limits that they have without the block.',
+    }),
+  ),
 })
 
 /** The fields of `KeyUsage`. */
@@ -53,7 +59,8 @@ export function addUsageRoute(app: FastifyInstance, checks: Pick<Checks, 'usage'
       const keys = body.keys.map((one) => {
         return typeof one === 'string' ? one : { key: one.key, ...subjectOf(one) }
       })
-      const result = await checks.usage({ rule: body.rule, keys, ...subjectOf(body) })
+      const { rule, includeBlocked } = body
+      const result = await checks.usage({ rule, keys, includeBlocked, ...subjectOf(body) })
       return 'code' in result ? sendRejection(reply, result) : reply.send({ keys: result })
     },
   })
