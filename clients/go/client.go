@@ -60,6 +60,8 @@ type Client struct {
 	turn    atomic.Uint64
 	log     throttledLog
 	outages outageLog
+
+	givenLimits givenLimits
 }
 
 // New returns a client. It does not connect before the first call.
@@ -158,9 +160,13 @@ func (c *Client) conclude(ctx context.Context, rule string, decision Decision) D
 		c.outages.decided(ctx)
 		return decision
 	}
-	c.outages.failed(ctx, c.options.OnFailure, decision.Failure)
+	mode, ok := ctx.Value(onFailureKey{}).(FailureMode)
+	if !ok {
+		mode = c.options.OnFailure
+	}
+	c.outages.failed(ctx, mode, decision.Failure)
 	decision.Rule = rule
-	if c.options.OnFailure == Open {
+	if mode == Open {
 		decision.Allowed, decision.Reason = true, "fallback_open"
 	} else {
 		decision.Reason, decision.RetryAfter = "overloaded", c.retryIn()

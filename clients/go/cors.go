@@ -1,8 +1,9 @@
 package weir
 
 import (
-	"context"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -16,64 +17,15 @@ const (
 	maxOriginBytes = 300
 )
 
-// isPreflight says whether a request looks like a browser's question for permission. Any client can send one.
-func isPreflight(r *http.Request) bool {
-	return r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" && r.ContentLength == 0
-}
+var originPattern = regexp.MustCompile(`^(\*|[a-z][a-z0-9+.-]*://([a-z0-9_.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?)$`)
 
-// servePreflight takes nothing from the keys of a preflight, so that it also passes when they are used up.
-// But a handler that ignores the method would work for it without a limit. So it takes tokens of
-// keys of its own, which return if the handler only gives its permission.
-func (h *limitedHandler) servePreflight(w http.ResponseWriter, r *http.Request, request Request) {
-	for index := range request.Checks {
-		request.Checks[index].Key = "preflight:" + request.Checks[index].Key
-	}
-	decision, ok := h.admit(w, r, request)
-	if !ok {
-		return
-	}
-	isPermission := false
-	defer func() {
-		if !isPermission || decision.Failure != nil {
-			h.client.release(r.Context(), request, decision)
-			return
-		}
-		for _, check := range request.Checks {
-			// After a failure, later preflights have a token less.
-			_, _ = h.client.Refund(context.WithoutCancel(r.Context()), check)
-		}
-	}()
-	isPermission = h.passPreflight(w, r)
+// parseOrigin writes an origin as browsers send it.
+func parseOrigin(text string) (origin string, ok bool) {
+	origin = strings.TrimSuffix(strings.ToLower(text), "/")
+	scheme, _, _ := strings.Cut(origin, ":")
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[scheme]
+	return strings.TrimSuffix(origin, defaultPort), originPattern.MatchString(origin)
 }
-
-// passPreflight runs the handler, and says whether it has only given its permission.
-func (h *limitedHandler) passPreflight(w http.ResponseWriter, r *http.Request) (isPermission bool) {
-	response := &preflightWriter{ResponseWriter: w}
-	h.next.ServeHTTP(response, r)
-	h.origins.learn(r, w.Header())
-	return !response.isOther && w.Header().Get(allowOrigin) != ""
-}
-
-// A preflightWriter notices a response that is more than a permission. It drops the body, which browsers do not read.
-type preflightWriter struct {
-	http.ResponseWriter
-	isOther bool
-}
-
-func (w *preflightWriter) WriteHeader(status int) {
-	w.isOther = w.isOther || status != http.StatusOK && status != http.StatusNoContent
-	w.Header().Del("Content-Length")
-	w.ResponseWriter.WriteHeader(status)
-}
-
-func (w *preflightWriter) Write(body []byte) (int, error) {
-	w.isOther = w.isOther || len(body) > 0
-	w.Header().Del("Content-Length")
-	return len(body), nil
-}
-
-// Unwrap is for [http.ResponseController].
-func (w *preflightWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // exposeField lets scripts of other origins read a field, if they may read the response.
 func exposeField(header http.Header, r *http.Request, name string) {
@@ -113,12 +65,25 @@ func (a *allowedOrigins) learn(r *http.Request, header http.Header) {
 	a.permissions[origin] = permission{header.Get(allowOrigin), header.Get(allowCredentials)}
 }
 
-// allow adds what it has learned to a response of the middleware.
-func (a *allowedOrigins) allow(r *http.Request, header http.Header) {
-	a.mutex.Lock()
-	known, ok := a.permissions[r.Header.Get("Origin")]
-	a.mutex.Unlock()
-	if !ok || header.Get(allowOrigin) != "" {
+// allowReading adds the CORS fields to a response of the middleware.
+func (l *limit) allowReading(r *http.Request, header http.Header) {
+	origin := r.Header.Get("Origin")
+	if origin == "" || header.Get(allowOrigin) != "" {
+		return
+	}
+	l.learned.mutex.Lock()
+	known, ok := l.learned.permissions[origin]
+	l.learned.mutex.Unlock()
+	switch {
+	case origin != "*" && slices.Contains(l.origins, origin):
+		known = permission{origin, "true"}
+	case slices.Contains(l.origins, "*"):
+		known = permission{"*", ""}
+	case !ok:
+		if !strings.HasSuffix(origin, "://"+r.Host) && r.Header.Get("Sec-Fetch-Site") != "same-origin" {
+			const message = "weir: scripts of another origin cannot read a refusal, unless a proxy adds the CORS fields: if they should, put the CORS handler before the limit, or set MiddlewareOptions.Origins"
+			l.warnOnce(r.Context(), &l.warnedOfOrigin, message, "origin", origin[:min(len(origin), maxOriginBytes)])
+		}
 		return
 	}
 	header.Set(allowOrigin, known.origin)

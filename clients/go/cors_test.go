@@ -73,30 +73,39 @@ func TestPreflightsDoNotCountAndBrowsersCanReadTheRefusal(t *testing.T) {
 }
 
 func TestAHandlerThatIgnoresTheMethodStaysLimited(t *testing.T) {
-	for _, body := range []string{"", "a body"} {
+	for _, c := range []struct {
+		key, body string
+		runs      int
+	}{{"ada", "", 12}, {"ada", "a body", 2}, {"", "", 1000}, {"", "a body", 2}} {
 		runs := 0
-		handler := cors(false, limitOf(t, 2)(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			runs++
-			fmt.Fprint(w, "result")
-		})))
-		for range 10 {
-			if got := send(handler, http.MethodOptions, page, body); body == "" && strings.Contains(got.Body.String(), "result") {
-				t.Errorf("a preflight got %s", got.Body)
-			}
+		limit := limitOf(t, 2, func(_ *http.Request, check *weir.Check) { check.Key = c.key })
+		for range c.runs + 2 {
+			// The function for Gin wraps a new handler for each request.
+			send(cors(false, limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ }))), http.MethodOptions, page, c.body)
 		}
-		if runs != 2 {
-			t.Errorf("body %q: the handler ran %d times", body, runs)
+		if runs != c.runs {
+			t.Errorf("%+v: the handler ran %d times", c, runs)
 		}
 	}
 }
 
-func TestAPreflightWithoutAKeyCarriesNoData(t *testing.T) {
-	limit := limitOf(t, 0, func(_ *http.Request, check *weir.Check) { check.Key = "" })
-	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "result") }))
-	if got := send(handler, http.MethodOptions, page, ""); got.Code != 200 || got.Body.Len() > 0 {
-		t.Errorf("got %d %s", got.Code, got.Body)
+func TestMiddlewareOptionsAreValidated(t *testing.T) {
+	client := weirtest.NewNode(t, map[string]int{"api": 0}).Client(weir.Closed)
+	for _, origin := range []string{"", "null", "app.test", "https://*.app.test", page + "/a", "https://a@app.test", page + "," + page} {
+		if _, err := client.Middleware(weir.MiddlewareOptions{Origins: []string{page, origin}}); !strings.Contains(fmt.Sprint(err), "Origins[1]") {
+			t.Errorf("%q: got %v", origin, err)
+		}
 	}
-	if got := send(handler, http.MethodOptions, page, "a body"); got.Code != 429 {
-		t.Errorf("with a body: got %d", got.Code)
+	if _, err := client.Middleware(weir.MiddlewareOptions{OnFailure: "close"}); err == nil {
+		t.Error("got no error for OnFailure")
+	}
+	middleware, err := client.Middleware(weir.MiddlewareOptions{Origins: []string{page + ":443", "http://[::1]:8080", "capacitor://localhost"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, origin := range []string{page, "http://[::1]:8080", "capacitor://localhost"} {
+		if got := send(middleware.Limit("api")(nil), http.MethodPut, origin, "").Header(); got.Get("Access-Control-Allow-Origin") != origin {
+			t.Errorf("%s: got %v", origin, got)
+		}
 	}
 }

@@ -149,18 +149,69 @@ func TestTwoLimitsShareTheFieldsAndWarnOnceOfADelay(t *testing.T) {
 	}
 }
 
-func TestPreflightWithoutKeyPasses(t *testing.T) {
-	client, requests := recording(t, Options{}, 200, `{"allowed":false,"reason":"over_limit"}`)
-	limited := client.Limit("api", func(_ *http.Request, check *Check) { check.Key = "" })(hello)
-	preflight := httptest.NewRequest(http.MethodOptions, "/", nil)
-	preflight.Header.Set("Access-Control-Request-Method", "GET")
-	response := httptest.NewRecorder()
-	limited.ServeHTTP(response, preflight)
-	if asked := requests(); response.Code != 200 || len(asked) != 0 {
-		t.Errorf("got %d after %v", response.Code, asked)
+func sendPreflight(client *Client, address string, checks ...Check) int {
+	request, response := httptest.NewRequest(http.MethodOptions, "/", nil), httptest.NewRecorder()
+	request.RemoteAddr = address
+	request.Header = http.Header{"Origin": {"https://app.test"}, "Access-Control-Request-Method": {"GET"}}
+	client.LimitAll(func(*http.Request) Request { return Request{Checks: checks} })(hello).ServeHTTP(response, request)
+	return response.Code
+}
+
+func TestAPreflightOnlyAsksAndUsesTheAddressForMissingKeys(t *testing.T) {
+	client, requests := recording(t, Options{}, 200, `{"allowed":true,"reason":"under_limit","permit":true,"delayMs":50000}`)
+	keyless := Check{Rule: "b", Limits: []Limit{{"rate": "/m"}}, Descriptors: map[string]string{"since": "0"}}
+	for address, key := range map[string]string{"192.0.2.1:1234": "192.0.2.1/32", "@": "preflight"} {
+		status := sendPreflight(client, address, Check{Rule: "a", Key: "ada", Cost: Tokens(5), MaxWait: time.Minute}, keyless, keyless)
+		want := `/v1/check {"all":[{"rule":"a","key":"ada","cost":0},{"rule":"b","key":"` + key + `","cost":0}]}`
+		if got := requests(); status != 200 || !slices.Equal(got, []string{want}) {
+			t.Errorf("got %d after %q", status, got)
+		}
 	}
-	if got := get(context.Background(), limited); got.Code != 429 {
-		t.Errorf("another request got %d", got.Code)
+}
+
+func TestOnlyACheckWithAKeyCanFailAPreflight(t *testing.T) {
+	client := newClient(t, Options{URLs: []string{serve(t, func(w http.ResponseWriter, _ *http.Request, body string) {
+		if strings.Contains(body, "unknown") {
+			http.Error(w, `{"code":"unknown_rule","detail":"x"}`, 400)
+		} else {
+			fmt.Fprint(w, `{"allowed":false,"reason":"blocked"}`)
+		}
+	})}})
+	for want, checks := range map[int][]Check{
+		200: {{Rule: "unknown"}}, 429: {{Rule: "unknown"}, {Rule: "a", Key: "ada"}}, 500: {{Rule: "unknown", Key: "ada"}},
+	} {
+		if got := sendPreflight(client, "192.0.2.1:1234", checks...); got != want {
+			t.Errorf("%+v: got %d", checks, got)
+		}
+	}
+}
+
+func TestPreflightCountsAreBoundedAndLastAMinute(t *testing.T) {
+	var counts preflightCounts
+	start, admitted := time.Now(), 0
+	for key := range 12_000 {
+		if counts.take(fmt.Sprint(key), 1, start) == 0 {
+			admitted++
+		}
+	}
+	if admitted != 11_000 || len(counts.counts) != 10_001 {
+		t.Errorf("admitted %d with %d counts", admitted, len(counts.counts))
+	}
+	if counts.take("0", 1, start.Add(59*time.Second)) != time.Second || counts.take("0", 1, start.Add(time.Minute)) != 0 {
+		t.Error("the count does not end after a minute")
+	}
+}
+
+func TestOneMiddlewareMayChangeTheLimitsOfAKey(t *testing.T) {
+	var log strings.Builder
+	client, _ := recording(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 200, allowed)
+	var rate string
+	limited := client.Limit("api", func(_ *http.Request, check *Check) { check.Limits = []Limit{{"rate": rate}} })
+	for _, rate = range []string{"5/h", "9/h"} {
+		get(context.Background(), limited(hello))
+	}
+	if log.Len() > 0 {
+		t.Error(&log)
 	}
 }
 
