@@ -10,7 +10,11 @@ import { folderOfTest } from '../temporary-folder.ts'
 import { type Language, PageFunction } from './page-functions.ts'
 
 const RULES = `version: 1
+tiers:
+  free: { limits: [{ rate: 1/h }] }
+  team: { limits: [{ rate: 2/h }] }
 rules:
+  - { name: api, tier: '{descriptor.plan}', tier_default: free }
   - name: login
     limits: [{ rate: 1/h }]
 `
@@ -109,7 +113,7 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
   async 'reports an unknown rule in the words of the node'({ page, live }) {
     const question = { nodes: [live], rule: 'login', key: 'alice', fallback: 0 }
     expect(await page.ask({ ...question, rule: 'logins' })).toMatch(
-      /^error: .*rule \\"logins\\" is not defined \(known: login\)/,
+      /^error: .*rule \\"logins\\" is not defined \(known: api, login\)/,
     )
   },
 
@@ -159,9 +163,14 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
     expect(await page.ask(question)).toBe('7')
   },
 
-  async 'runs the example'({ page }) {
-    const user = randomUUID()
-    expect([await page.runExample(user), await page.runExample(user)]).toEqual(ONCE)
+  async 'runs the example, which passes the plan'({ page }) {
+    const runTwice = async (plan: string, user = randomUUID()) => [
+      await page.runExample(user, plan),
+      await page.runExample(user, plan),
+    ]
+    expect(await runTwice('free')).toEqual(ONCE)
+    expect(await runTwice('team')).toEqual(['0', '0'])
+    expect(await runTwice('team&cost=0')).toEqual(ONCE)
   },
 }
 

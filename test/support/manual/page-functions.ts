@@ -22,7 +22,7 @@ export interface Language {
   /**
    * The files of a program that calls the function for each line of its input, and prints one line
    * each time: the result, or "error: " and the text. A line has the nodes, the rule, the key,
-   * `fallback` and the token, separated by tabs. Only a key means the call in the example.
+   * `fallback` and the token, separated by tabs. A key and a plan mean the call in the example.
    */
   files(code: string, example: string): Readonly<Record<string, string>>
   readonly build?: readonly string[]
@@ -41,7 +41,7 @@ declare(strict_types=1);
 error_reporting(E_ALL);
 require 'weir.php';
 
-function run_example(string $user): int
+function run_example(string $user, string $plan): int
 {
     ${example}
     return $wait;
@@ -50,7 +50,7 @@ function run_example(string $user): int
 while (($line = fgets(STDIN)) !== false) {
     $words = explode("\\t", rtrim($line, "\\n"));
     try {
-        if (count($words) === 1) {
+        if (count($words) === 2) {
             $result = run_example(...$words);
         } else {
             [$nodes, $rule, $key, $fallback, $token] = $words;
@@ -79,9 +79,10 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Map;
 
 final class Main {
-    static long runExample(String user) throws InterruptedException {
+    static long runExample(String user, String plan) throws InterruptedException {
         ${example}
         return wait;
     }
@@ -91,9 +92,9 @@ final class Main {
         for (String line; (line = lines.readLine()) != null; ) {
             var words = line.split("\\t", -1);
             try {
-                System.out.println(words.length == 1
-                    ? runExample(words[0])
-                    : Weir.retryAfter(List.of(words[0].split(",")), words[1], words[2], Long.parseLong(words[3]), words[4]));
+                System.out.println(words.length == 2
+                    ? runExample(words[0], words[1])
+                    : Weir.retryAfter(List.of(words[0].split(",")), words[1], words[2], Long.parseLong(words[3]), words[4], Map.of()));
             } catch (IllegalArgumentException error) {
                 System.out.println("error: " + error.getMessage());
             }
@@ -171,8 +172,8 @@ export class PageFunction {
   }
 
   /** Runs the example of the page. */
-  runExample(user: string): Promise<string> {
-    return this.#send(user)
+  runExample(user: string, plan: string): Promise<string> {
+    return this.#send(`${user}\t${plan}`)
   }
 
   async stop(): Promise<void> {

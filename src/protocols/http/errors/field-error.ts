@@ -60,7 +60,9 @@ function toFieldError(error: ErrorObject, requestPart: FieldError['in']): FieldE
       return at(instancePath, `"${params.missingProperty}" is missing: add it`)
     case 'additionalProperties': {
       const name = String(params.additionalProperty).slice(0, FIELD_NAME_LENGTH_MAX)
-      const known = Object.keys(error.parentSchema?.properties ?? {})
+      const { properties = {}, patternProperties = {} } = error.parentSchema ?? {}
+      const patterns = Object.values<{ title?: string }>(patternProperties)
+      const known = [...Object.keys(properties), ...patterns.flatMap(({ title }) => title ?? [])]
       const similar = nearestWord(name, known)
       const fix =
         similar === undefined

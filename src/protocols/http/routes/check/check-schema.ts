@@ -222,11 +222,22 @@ const CostText = Type.String({
   description: 'tokens to take, a whole number in decimal digits',
 })
 
-export const GateQuery = strictObject({
-  rule: Type.String({ description: RULE_DESCRIPTION }),
-  key: Type.String({ description: KEY_DESCRIPTION }),
-  cost: Type.Optional(CostText),
-})
+export const GateQuery = Type.Object(
+  {
+    rule: Type.String({ description: RULE_DESCRIPTION }),
+    key: Type.String({ description: KEY_DESCRIPTION }),
+    cost: Type.Optional(CostText),
+  },
+  {
+    additionalProperties: false,
+    patternProperties: {
+      '^descriptor\\.': Type.String({
+        title: 'descriptor.NAME',
+        description: 'one value for the rules',
+      }),
+    },
+  },
+)
 export type GateQuery = Static<typeof GateQuery>
 
 /** Statuses for denied requests that a proxy can choose. */

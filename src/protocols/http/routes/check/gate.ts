@@ -9,11 +9,17 @@ import {
 import { keyOfBytes } from '../../../../rules/matching/key-template.ts'
 import { priorityIn } from '../../../../rules/priority.ts'
 import type { Checks } from '../../../../runtime/checks/checks.ts'
+import { problem } from '../../../server/problem.ts'
+import { BODY_BYTES_MAX } from '../../../server/resource-limits.ts'
 import { addRoute } from '../../add-route.ts'
 import { validatorOf } from '../../client-validators.ts'
+import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { sendStatusResponse } from '../answers/status-response.ts'
 import { GateQuery } from './check-schema.ts'
+
+const DESCRIPTOR_PREFIX = 'descriptor.'
+const TOO_LARGE_DETAIL = `query: a check can have at most ${BODY_BYTES_MAX} bytes: send fewer or shorter descriptors`
 
 export interface StatusRouteOptions {
   readonly checks: Checks
@@ -21,20 +27,32 @@ export interface StatusRouteOptions {
 }
 
 /**
- * `ANY /v1/gate?rule=&key=&cost=`: the decision as a status, for callers that only read the status.
- * A body is ignored.
+ * `ANY /v1/gate?rule=&key=&cost=&descriptor.NAME=`: the decision as a status, for callers that only
+ * read the status. A body is ignored. No header is a descriptor: proxies pass on those of clients.
  */
 export function addGateRoute(app: FastifyInstance, { checks, headers }: StatusRouteOptions): void {
   addRoute(app, 'ANY', '/v1/gate', {
-    summary: 'Check a key; the status is the answer',
+    summary: 'Check a key; the status is the answer. The query can have descriptor.NAME=VALUE',
     querystring: GateQuery,
     validatorCompiler: () => validatorOf('gate'),
     handler: (request, reply) => {
       const { rule, key, cost } = request.query
-      const outcome = checks.check(namedCheck(request, rule, key, parseCost(cost)))
+      const descriptor = descriptorReader(request.query)
+      if (descriptor !== undefined && request.url.length > BODY_BYTES_MAX) {
+        return sendProblem(reply, problem('body_too_large', TOO_LARGE_DETAIL))
+      }
+      const outcome = checks.check(namedCheck(request, rule, key, parseCost(cost), descriptor))
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204 })
     },
   })
+}
+
+/** Undefined if the query has no descriptors. */
+function descriptorReader(query: Readonly<Record<string, string>>): RuleCheck['descriptor'] {
+  for (const parameter in query) {
+    if (parameter.startsWith(DESCRIPTOR_PREFIX)) return (name) => query[DESCRIPTOR_PREFIX + name]
+  }
+  return undefined
 }
 
 /** A check whose rule and key are in the query. */
@@ -43,6 +61,7 @@ export function namedCheck(
   rule: string,
   key: string,
   cost: number | undefined,
+  descriptor?: RuleCheck['descriptor'],
 ): RuleCheck {
   const traceparent = traceparentOf(headers)
   const compare = otherDecisionOf(headers)
@@ -50,6 +69,7 @@ export function namedCheck(
     rule,
     key: keyInQuery(url, key),
     cost,
+    descriptor,
     traceparent,
     compare,
     priority: priorityIn(headers),

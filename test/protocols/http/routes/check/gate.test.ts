@@ -1,6 +1,6 @@
 import { METHODS } from 'node:http'
 import { describe, expect, test } from 'vitest'
-import { buildServers } from '../../../../support/http/http-servers.ts'
+import { buildServers, postJson } from '../../../../support/http/http-servers.ts'
 import { rawExchange } from '../../../../support/http/raw-exchange.ts'
 import { startServers } from '../../../../support/http/test-servers.ts'
 
@@ -100,6 +100,69 @@ describe('the parameters of the gate', () => {
     const { data } = buildServers()
     const reply = await data.inject(url)
     expect(reply.json()).toMatchObject({ code: 'invalid_request', errors: [{ pointer }] })
+  })
+})
+
+describe('the descriptors of the gate', () => {
+  const API = '/v1/gate?rule=api&key=a'
+  const rules = {
+    version: 1,
+    tiers: { free: { limits: [{ rate: '2/month' }] }, team: { limits: [{ rate: '50/month' }] } },
+    rules: [
+      {
+        name: 'api',
+        key: '{ip}',
+        tier: '{descriptor.plan}',
+        tier_default: 'free',
+        billing_day: '{descriptor.since}',
+      },
+    ],
+  }
+
+  test.each<[number, Record<string, string>]>([
+    [204, {}],
+    [204, { plan: 'team' }],
+    [204, { plan: '', since: '' }],
+    [204, { plan: 'unknown', constructor: 'é&=' }],
+    [204, { plan: 'team', since: '2026-01-17T09:30:00+01:00' }],
+    [204, { plan: 'team', note: 'x'.repeat(16_000) }],
+    [400, { since: 'yesterday' }],
+    [413, { plan: 'x'.repeat(16_384) }],
+  ])('give %i, with the fields and errors of /v1/check: %#', async (status, descriptors) => {
+    const query = Object.entries(descriptors).map(
+      ([name, value]) => `&descriptor.${name}=${encodeURIComponent(value)}`,
+    )
+    const gate = await buildServers({ rules }).data.inject(API + query.join(''))
+    const body = { rule: 'api', key: 'a', descriptors }
+    const check = await postJson(buildServers({ rules }).data, '/v1/check', body)
+    expect(gate.statusCode).toBe(status)
+    expect(gate.headers.ratelimit).toBe(check.headers.ratelimit)
+    if (status !== 204) expect(gate.json().code).toBe(check.json().code)
+  })
+
+  test.each([
+    ['plan=team', 'known: rule, key, cost, descriptor.NAME'],
+    ['descriptors.plan=team', 'descriptor.NAME'],
+    ['descriptor.plan=free&descriptor.plan=team', 'Expected: one value'],
+  ])('are not accepted as %s', async (query, advice) => {
+    const reply = await buildServers({ rules }).data.inject(`${API}&${query}`)
+    expect(reply.json().detail).toContain(advice)
+  })
+
+  test('come from nothing that a proxy passes on from its client', async () => {
+    const { url } = await startServers({ rules })
+    const query = '?rule=api&key=a&descriptor.plan=team'
+    const fields = `Host: weir\r\nConnection: close\r\nDescriptor.Plan: team\r\nX-Forwarded-Uri: /${query}`
+    const send = (path: string) => rawExchange(url, `GET ${path} HTTP/1.1\r\n${fields}\r\n\r\n`)
+    for (const path of [
+      API,
+      '/v1/forward-auth?deny_status=429',
+      `/v1/ext-authz/${query}`,
+      `/v1/ext-authz/../gate${query}`,
+    ]) {
+      expect(await send(path), path).toContain(';q=2;')
+    }
+    expect(await send(`/v1/forward-auth${query}&cost=1`)).toMatch(/^HTTP\/1\.1 400 /)
   })
 })
 
