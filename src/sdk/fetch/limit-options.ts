@@ -3,6 +3,7 @@ import { assertOptions, type OptionSpec } from '../../base/options/assert-option
 import type { ClientAnswer, FallbackAnswer } from '../client/answer.ts'
 import type { Check, JointClient } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
+import { ORIGINS_OPTION, type Origins } from '../guard/cors-headers.ts'
 
 export type Awaitable<Value> = Value | Promise<Value>
 type OfRequest<Value> = (request: Request) => Awaitable<Value | null | undefined>
@@ -26,6 +27,10 @@ export interface RateLimitOptions {
   readonly key?: OfRequest<string>
   /** A request without a key gets 400 (`deny`, the default), or is not limited (`skip`). */
   readonly onMissingKey?: 'deny' | 'skip'
+  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */
+  readonly onFailure?: 'open' | 'closed'
+  /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
+  readonly origins?: Origins
   /** Tokens that a request takes. Default: the cost of the rule. */
   readonly cost?: number | OfRequest<number>
   /** Names and values by which the rule can choose its tier and billing day. */
@@ -66,6 +71,8 @@ const OPTIONS: OptionSpec<RateLimitOptions> = {
   rule: 'name a rule of the nodes',
   key: undefined,
   onMissingKey: undefined,
+  onFailure: undefined,
+  origins: undefined,
   cost: undefined,
   descriptors: undefined,
   limits: undefined,
@@ -84,6 +91,12 @@ export function assertLimitOptions(options: RateLimitOptions): void {
   const { onMissingKey = 'deny', count = 'all' } = options
   if (onMissingKey !== 'deny' && onMissingKey !== 'skip') {
     throw new Error('rateLimit: "onMissingKey" must be "deny" or "skip"')
+  }
+  if (!['open', 'closed'].includes(options.onFailure ?? 'open')) {
+    throw new Error('rateLimit: "onFailure" must be "open" or "closed"')
+  }
+  if (!ORIGINS_OPTION.accepts(options.origins ?? [])) {
+    throw new Error(`rateLimit: "origins" must be ${ORIGINS_OPTION.expected}`)
   }
   assertCount(count)
   for (const name of ['key', 'descriptors', 'skip', 'onDenied', 'onUnavailable'] as const) {

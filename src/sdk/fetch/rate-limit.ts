@@ -4,19 +4,22 @@ import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
 import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
-import { addressKey } from '../client/keys.ts'
+import { addressKey, fittingKey } from '../client/keys.ts'
 import { WeirRequestError } from '../client/request-error.ts'
-import { AllowedOrigins } from '../guard/cors-headers.ts'
+import { AllowedOrigins, originSet } from '../guard/cors-headers.ts'
 import { costDenial, type Denial, limitDenial, missingKeyDenial } from '../guard/denial.ts'
 import { HeldTokens, warnAboutKeptTokens } from '../guard/held-tokens.ts'
 import {
   adjustWith,
+  policiesOf,
   RESERVATION_MS_MAX,
   settleWith,
   type UsedTokens,
+  withOnFailure,
 } from '../guard/limiter-result.ts'
-import { Preflights } from '../guard/preflights.ts'
+import { keylessStep, Preflights } from '../guard/preflights.ts'
 import { reportRejection, reportUnavailable } from '../guard/reports.ts'
+import { GivenLimits } from '../guard/several-limits.ts'
 import { UnreportedPermits } from '../guard/unreported-permits.ts'
 import { usedTokens } from '../guard/used-tokens.ts'
 import { WarningLog } from '../guard/warnings.ts'
@@ -29,6 +32,7 @@ import {
   type RequestContext,
 } from './limit-options.ts'
 import { untilBodyEnds, withHeaders } from './responses.ts'
+import { sha256 } from './sha256.ts'
 
 /** Gets the answer of the limiter, or undefined if the request is not limited. */
 export type Handler = (answer: ClientAnswer | undefined) => Awaitable<Response>
@@ -82,12 +86,14 @@ class FetchGuard {
   readonly #options: RateLimitOptions
   // biome-ignore lint/plugin: It is the only log that all hosts have.
   readonly #warnings = new WarningLog((text) => console.warn(`WeirWarning: ${printable(text)}`))
-  readonly #origins = new AllowedOrigins()
-  readonly #preflights = new Preflights()
+  readonly #origins = new AllowedOrigins(this.#warnings)
+  readonly #listedOrigins: ReadonlySet<string>
+  readonly #preflights = new Preflights(this.#warnings)
   readonly #permits: UnreportedPermits
 
   constructor(options: RateLimitOptions) {
     this.#options = options
+    this.#listedOrigins = originSet(options.origins)
     this.#permits = new UnreportedPermits(options.client, this.#warnings)
   }
 
@@ -103,24 +109,36 @@ class FetchGuard {
     const count = context.count ?? this.#options.count ?? 'all'
     assertCount(count)
     if ((await this.#options.skip?.(request)) === true) return handler(undefined)
-    const check = await this.#checkOf(request, context)
     const header = (name: string) => request.headers.get(name) ?? undefined
     const isCors = isPreflight({ method: request.method, header })
-    if (check === undefined) return isCors ? handler(undefined) : this.#withoutKey(request, handler)
-    const charge = async () => this.#hold(check, await this.#ask(request, check, 'all'))?.release()
-    const endPreflight = isCors ? await this.#preflights.admit(check, charge) : undefined
-    if (endPreflight === undefined) return this.#limit({ request, check, count }, handler, context)
-    let response: Response | undefined
-    try {
-      response = await handler(undefined)
-      return response
-    } finally {
-      await endPreflight(
-        response?.status ?? FAILED,
-        (name) => response?.headers.get(name),
-        Boolean(response?.body),
-      )
+    const { rule, cost, onMissingKey } = this.#options
+    const check = await this.#checkOf(request, context, isCors ? 0 : cost)
+    if (check !== undefined) {
+      if (isCors) return this.#preflight(request, withFittingKey(check), handler)
+      return this.#limit({ request, check, count }, handler, context)
     }
+    if (!isCors) return this.#withoutKey(request, handler)
+    if (onMissingKey === 'skip') return handler(undefined)
+    return this.#preflight(request, keylessStep(rule, addressKey(context.address)), handler)
+  }
+
+  async #preflight(request: Request, check: Check, handler: Handler): Promise<Response> {
+    const { client, usage } = this.#options
+    const given = await this.#preflights.ask([check], ([step = check]) =>
+      client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
+    )
+    const answer = given && this.#receive(request, given)
+    if (answer?.allowed === false) return this.#deny(request, denialOf(answer), answer)
+    const denial = this.#preflights.admit([check], answer && policiesOf({ answer, headers: {} }))
+    return denial === undefined ? handler(answer) : this.#deny(request, denial)
+  }
+
+  /** Applies `onFailure`, and reports a failure. */
+  #receive(request: Request, given: ReserveAnswer): ReserveAnswer {
+    if (given.failure === undefined) return given
+    const answer = withOnFailure(given, this.#options.onFailure)
+    reportUnavailable(this.#options, request, answer, this.#warnings)
+    return answer
   }
 
   #withoutKey(request: Request, handler: Handler): Awaitable<Response> {
@@ -138,7 +156,7 @@ class FetchGuard {
     handler: Handler,
     context: RequestContext,
   ): Promise<Response> {
-    const { rule, maxWaitMs } = this.#options
+    const { client, rule, maxWaitMs } = this.#options
     let answer: ReserveAnswer
     try {
       answer = await this.#permits.mark(check, await this.#ask(request, check, count))
@@ -149,15 +167,11 @@ class FetchGuard {
       if (!request.signal.aborted || error !== request.signal.reason) throw error
       return new Response(null, { status: CLIENT_LEFT })
     }
-    if (answer.failure !== undefined) {
-      reportUnavailable(this.#options, request, answer, this.#warnings)
-    }
-    if (!answer.allowed) {
-      const headers = answer.failure === undefined ? answer.headers : {}
-      const policy = /^"([^"\\]*)"/.exec(headers.ratelimit ?? '')?.[1] ?? answer.rule
-      return this.#deny(request, limitDenial({ answer, headers, policy }), answer)
-    }
+    answer = this.#receive(request, answer)
+    if (check.limits) GivenLimits.of(client).note(this, withFittingKey(check), this.#warnings)
+    if (!answer.allowed) return this.#deny(request, denialOf(answer), answer)
     if (answer.failure !== undefined) return handler(answer)
+    if (answer.permit) this.#preflights.rulesWithPermits.add(rule)
     if (answer.delayMs && maxWaitMs === undefined) {
       this.#warnings.once(`The rule "${rule}" spaces requests, but none waits: set "maxWaitMs".`)
     }
@@ -176,8 +190,12 @@ class FetchGuard {
   }
 
   /** Undefined if the request has no key. */
-  async #checkOf(request: Request, context: RequestContext): Promise<Check | undefined> {
-    const { rule, key: keyOf, cost, descriptors, limits, usage } = this.#options
+  async #checkOf(
+    request: Request,
+    context: RequestContext,
+    cost: RateLimitOptions['cost'],
+  ): Promise<Check | undefined> {
+    const { rule, key: keyOf, descriptors, limits, usage } = this.#options
     if (keyOf === undefined && !('address' in context)) {
       throw new Error(
         'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
@@ -197,13 +215,16 @@ class FetchGuard {
     }
   }
 
+  #callOptions(request: Request) {
+    const { priority = 'normal' } = this.#options
+    return { priority, traceparent: request.headers.get('traceparent') ?? '' }
+  }
+
   #ask(request: Request, check: Check, count: Count): Promise<ReserveAnswer> {
-    const { client, priority = 'normal', maxWaitMs } = this.#options
-    const traceparent = request.headers.get('traceparent') ?? ''
+    const { client, maxWaitMs } = this.#options
+    const usual = this.#callOptions(request)
     // Only a waiting call gets the signal. Any other one may take a permit after it is aborted.
-    const options = maxWaitMs
-      ? { priority, traceparent, signal: request.signal }
-      : { priority, traceparent }
+    const options = maxWaitMs ? { signal: request.signal, ...usual } : usual
     if (count !== 'all') {
       return client.reserve({ ...check, maxWaitMs, forMs: RESERVATION_MS_MAX }, options)
     }
@@ -260,13 +281,28 @@ class FetchGuard {
     const origin = request.headers.get('origin')
     const withCors = (response: Response) => {
       if (origin === null || !response?.headers) return response
-      const missing = this.#origins.missingFields(origin, (name) => response.headers.get(name))
-      return withHeaders(response, Object.fromEntries(missing), true)
+      const ofRequest = (name: string) =>
+        request.headers.get(name) ?? (name === 'host' ? new URL(request.url).host : undefined)
+      const header = (name: string) => response.headers.get(name)
+      const missing = this.#origins.missingFields(this.#listedOrigins, ofRequest, header)
+      return withHeaders(response, missing, true)
     }
     const init = { status, headers: { ...headers, 'content-type': PROBLEM_MEDIA_TYPE } }
     const response = new Response(JSON.stringify(problem), init)
     return withCors(await (this.#options.onDenied?.(request, response, answer) ?? response))
   }
+}
+
+function denialOf(answer: ClientAnswer): Denial {
+  const headers = answer.failure === undefined ? answer.headers : {}
+  const policy = /^"([^"\\]*)"/.exec(headers.ratelimit ?? '')?.[1] ?? answer.rule
+  return limitDenial({ answer, headers, policy })
+}
+
+/** Clients can choose long keys, so the guard remembers only the form that is sent. */
+function withFittingKey(check: Check): Check {
+  const key = fittingKey(check.key, sha256)
+  return key === check.key ? check : { ...check, key }
 }
 
 /** The writer of a cut body may still work, so only a promise lowers the cost of its request. */

@@ -1,8 +1,8 @@
 import { EXPOSE_HEADERS, exposedHeaders } from '../guard/cors-headers.ts'
-import { isListField } from '../guard/limiter-result.ts'
+import { mergedFields } from '../guard/several-limits.ts'
 
 /**
- * Adds the fields of a limit. Draft fields are lists, so those of several limits are appended. With
+ * Adds the fields of a limit to those of inner limits, whose denials have `Retry-After`. With
  * `hasOrigin`, scripts may read them: the app can add its CORS fields later.
  */
 export function withHeaders(
@@ -11,10 +11,10 @@ export function withHeaders(
   hasOrigin: boolean,
 ): Response {
   const add = (target: Response) => {
-    for (const [name, value] of Object.entries(fields)) {
-      target.headers[isListField(name) ? 'append' : 'set'](name, value)
-    }
-    const exposed = hasOrigin ? exposedHeaders((name) => target.headers.get(name)) : undefined
+    const header = (name: string) => target.headers.get(name)
+    const merged = mergedFields(fields, header, header('retry-after') ? 'other' : undefined)
+    for (const [name, value] of merged) target.headers.set(name, value)
+    const exposed = hasOrigin ? exposedHeaders(header) : undefined
     if (exposed !== undefined) target.headers.set(EXPOSE_HEADERS, exposed)
     return target
   }

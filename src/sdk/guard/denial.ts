@@ -14,7 +14,7 @@ export interface Denial {
   readonly headers: Readonly<Record<string, string>>
   /** The body, as RFC 9457 problem details. */
   readonly problem: Problem
-  /** Absent if the key is missing, or the cost is above the limit. */
+  /** Absent if the key is missing, the cost is above the limit, or there are too many preflights. */
   readonly answer?: LimitAnswer
 }
 

@@ -1,10 +1,10 @@
-import type { NodeAnswer } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import {
   type Adjust,
   hasOneLimit,
   type LimiterResult,
+  policiesOf,
   type Settle,
   type UsedTokens,
 } from './limiter-result.ts'
@@ -30,7 +30,7 @@ export interface TokenReturn {
 export class HeldTokens {
   readonly #steps: readonly Step[]
   /** The steps that have taken a permit. */
-  readonly #permits: readonly Step[]
+  readonly permits: readonly Step[]
   readonly #settle: Settle | undefined
   readonly #policies: string | undefined
   readonly #target: TokenReturn
@@ -46,9 +46,7 @@ export class HeldTokens {
     const { answer, settle } = result
     if (answer.failure !== undefined || (!answer.permit && settle === undefined)) return undefined
     const permits = steps.filter((_, at) => (answer.steps?.[at] ?? answer).permit)
-    // The app may have chosen other fields than those of the node.
-    const { headers = result.headers } = answer as Partial<NodeAnswer>
-    return new HeldTokens(steps, permits, settle, headers['ratelimit-policy'], target)
+    return new HeldTokens(steps, permits, settle, policiesOf(result), target)
   }
 
   private constructor(
@@ -59,7 +57,7 @@ export class HeldTokens {
     target: TokenReturn,
   ) {
     this.#steps = steps
-    this.#permits = permits
+    this.permits = permits
     this.#settle = settle
     this.#policies = policies
     this.#target = target
@@ -80,11 +78,11 @@ export class HeldTokens {
 
   #correct(used: UsedTokens | undefined): Promise<unknown>[] {
     const settle = this.#settle
-    const permits = this.#permits.filter((step) => this.#target.permits?.end(step) !== false)
+    const permits = this.permits.filter((step) => this.#target.permits?.end(step) !== false)
     if (settle === undefined) return permits.map((step) => this.#track([step], this.#refund(step)))
     // A settlement would return the permit again.
-    if (this.#steps.length === 1 && permits.length < this.#permits.length) return []
-    if (this.#permits.length > 0) {
+    if (this.#steps.length === 1 && permits.length < this.permits.length) return []
+    if (this.permits.length > 0) {
       return [this.#track(this.#steps, this.#settleWithPermits(settle, used ?? {}))]
     }
     return used === undefined ? [] : [this.#track(this.#steps, settle(used))]
@@ -93,7 +91,7 @@ export class HeldTokens {
   #take(costs: readonly number[]): Promise<unknown>[] {
     return this.#steps.flatMap((step, at) => {
       const cost = costs[at] ?? 0
-      if (cost <= 0 || this.#permits.includes(step)) return []
+      if (cost <= 0 || this.permits.includes(step)) return []
       return this.#track([step], this.#target.adjust('penalty', { ...step, cost }))
     })
   }
@@ -107,7 +105,7 @@ export class HeldTokens {
   async #settleWithPermits(settle: Settle, used: UsedTokens): Promise<void> {
     try {
       const costs = this.#withoutPermits(used)
-      const unused = this.#permits.filter((step) => this.#hasUnusedTokens(step, used))
+      const unused = this.permits.filter((step) => this.#hasUnusedTokens(step, used))
       if (unused.length === 0 || (typeof costs === 'number' && costs > 0)) await settle(costs)
       else await this.#settleUnused(settle, costs, unused, used)
     } catch (error) {
@@ -139,7 +137,7 @@ export class HeldTokens {
 
   #hasUnusedTokens(step: Step, used: UsedTokens): boolean {
     if (this.#hasOnlyPermits(step)) return false
-    const isForOthers = typeof used === 'number' && this.#permits.length < this.#steps.length
+    const isForOthers = typeof used === 'number' && this.permits.length < this.#steps.length
     if (isForOthers && used > 0) return false
     const tokens = tokensOf(step, used)
     return step.cost === undefined ? tokens !== 1 : tokens < step.cost
@@ -153,7 +151,7 @@ export class HeldTokens {
   /** A settlement returns the permits of the rules that it does not name. */
   #withoutPermits(used: UsedTokens): UsedTokens {
     if (used === 0) return 0
-    const others = this.#steps.filter((step) => !this.#permits.includes(step))
+    const others = this.#steps.filter((step) => !this.permits.includes(step))
     const meant = others.length > 0 ? others : this.#steps
     // The node says why one number does not fit steps of different costs.
     if (typeof used === 'number' && new Set(meant.map(({ cost }) => cost)).size > 1) return used
@@ -166,7 +164,7 @@ export class HeldTokens {
       this.#hasOnlyPermits(step) || tokens <= tokensOf(step, undefined)
     const named = entries.filter(
       ([rule, tokens]) =>
-        !this.#permits.some((step) => step.rule === rule && isNotNeeded(step, tokens)),
+        !this.permits.some((step) => step.rule === rule && isNotNeeded(step, tokens)),
     )
     return named.length === 0 && others.length === 0 ? 0 : Object.fromEntries(named)
   }

@@ -58,7 +58,23 @@ export function hasOneLimit(policies: string | undefined, rule: string): boolean
   return policies?.includes(`"${rule}"`) === true && !policies.includes(`"${rule}/`)
 }
 
-/** Whether this field of a response is a list, to which each limit adds its value. */
-export function isListField(name: string): boolean {
-  return name === 'ratelimit' || name === 'ratelimit-policy'
+/** The field `RateLimit-Policy` of the node. The app may have chosen other fields for its response. */
+export function policiesOf(result: Pick<LimiterResult, 'answer' | 'headers'>): string | undefined {
+  const { headers = result.headers } = result.answer as Partial<NodeAnswer>
+  return headers['ratelimit-policy']
+}
+
+const RETRY_AFTER_FAILURE_MS = 1_000
+
+/** Applies the `onFailure` of one limit to the answer of its client. */
+export function withOnFailure(
+  answer: FallbackAnswer,
+  onFailure?: 'open' | 'closed',
+): FallbackAnswer {
+  if (onFailure !== (answer.allowed ? 'closed' : 'open')) return answer
+  // The client has logged the opposite effect. A copy of the failure is reported again.
+  const cause = { rule: answer.rule, failure: { ...answer.failure } }
+  return onFailure === 'open'
+    ? { allowed: true, reason: 'fallback_open', retryAfterMs: 0, ...cause }
+    : { allowed: false, reason: 'overloaded', retryAfterMs: RETRY_AFTER_FAILURE_MS, ...cause }
 }

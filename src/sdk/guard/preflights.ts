@@ -1,82 +1,111 @@
+import { problem } from '../../protocols/server/problem.ts'
 import type { Step } from '../client/client.ts'
-import type { HeaderOf } from './cors-headers.ts'
-import { RecentMap } from './recent-map.ts'
+import { WeirRequestError } from '../client/request-error.ts'
+import type { Denial } from './denial.ts'
+import { reportRejection } from './reports.ts'
+import type { WarningLog } from './warnings.ts'
 
-/** Call it when the app has answered a preflight. It never rejects. */
-export type EndPreflight = (status: number, header: HeaderOf, hasContent: boolean) => Promise<void>
-
-/** How long the preflights of a key count, after the app has handled one like any other request. */
-const COUNTED_MS = 3_600_000
-/** A handler of CORS answers sooner. */
-const ANSWER_MS_MAX = 2_000
-const COUNTED_IF_SLOW_MS = 60_000
+const MINUTE_MS = 60_000
+/** Browsers also send preflights for requests that are then refused. */
+const SPARE_PREFLIGHTS = 10
+/** For each minute, if it is not known how many requests the limits allow. */
+const ALLOWANCE_DEFAULT = 1_000
+/** Further keys share one count. */
 const KEYS_MAX = 10_000
-/** Clients can choose their keys, so longer ones are not kept. Their preflights are checked. */
-const KEY_LENGTH_MAX = 1_024
+/** The rule, quota and window of an item of `RateLimit-Policy`, such as `"login/2";q=30;w=3600`. */
+const POLICY = /"([^"]*?)(?:\/\w+)?";q=(\d+);w=(\d+)/g
 
-interface KeyState {
-  countedUntilMs: number
-  /** Resolves when the last preflight that has arrived is answered. */
-  last: Promise<unknown>
+const keylessSteps = new WeakSet<Step>()
+
+/** For a preflight without its key: browsers add no API key to it. */
+export function keylessStep(rule: string, addressKey = 'preflight'): Step {
+  const step = { rule, key: addressKey, cost: 0 }
+  keylessSteps.add(step)
+  return step
 }
 
 /**
- * CORS preflights do not count, and pass also if the limit is used up: otherwise a browser could not
- * read the denial. But any client can send their header fields to a handler that takes all methods. So
- * the preflights of a key pass one at a time, and only while the app answers them as preflights.
+ * A CORS preflight is checked with cost 0, and each process admits for a key 10 more preflights per
+ * minute than its limits allow requests.
  */
 export class Preflights {
-  readonly #keys = new RecentMap<KeyState>(KEYS_MAX)
+  /** `RateLimit-Policy` shows permits like a rate, but they allow any number of requests. */
+  readonly rulesWithPermits = new Set<string>()
+  readonly #counts = new Map<string, number>()
+  readonly #warnings: WarningLog
+  #minuteEndMs = 0
 
-  /** Undefined if the request must be checked. `charge` counts it afterwards. */
-  async admit({ rule, key }: Step, charge: () => unknown): Promise<EndPreflight | undefined> {
-    if (key.length > KEY_LENGTH_MAX) return undefined
-    const id = `${rule} ${key}`
-    const state = this.#keys.get(id) ?? { countedUntilMs: 0, last: Promise.resolve() }
-    this.#keys.set(id, state)
-    const before = state.last
-    let next = (): void => undefined
-    state.last = new Promise<void>((resolve) => {
-      next = resolve
-    })
-    const isCounted = () => performance.now() < state.countedUntilMs
-    if (!isCounted() && !(await settlesInTime(before))) {
-      state.countedUntilMs = Math.max(state.countedUntilMs, performance.now() + COUNTED_IF_SLOW_MS)
+  constructor(warnings: WarningLog) {
+    this.#warnings = warnings
+  }
+
+  /**
+   * A preflight lacks the fields from which apps get descriptors and limits. If the limiter rejects
+   * these, it is asked without them. Undefined if it rejects that too, as for an unknown rule.
+   */
+  ask<Result>(
+    steps: readonly Step[],
+    check: (steps: readonly Step[]) => Result | Promise<Result>,
+    isLastTry = false,
+  ): Result | undefined | Promise<Result | undefined> {
+    const onError = (error: unknown) => {
+      if (!(error instanceof WeirRequestError)) throw error
+      if (isLastTry) return void reportRejection(error, this.#warnings)
+      const plain = new Map(
+        steps.map(({ rule, key }) => [`${rule} ${key}`, { rule, key, cost: 0 }]),
+      )
+      return this.ask([...plain.values()], check, true)
     }
-    if (isCounted()) {
-      next()
-      return undefined
-    }
-    return async (status, header, hasContent) => {
-      try {
-        if (isPreflightResponse(status, header, hasContent)) return
-        state.countedUntilMs = performance.now() + COUNTED_MS
-        await charge()
-      } catch {
-        // The next request is checked, and reports the error.
-      } finally {
-        next()
-      }
+    try {
+      const result = check(steps)
+      return result instanceof Promise ? result.catch(onError) : result
+    } catch (error) {
+      return onError(error)
     }
   }
-}
 
-/** It has no content, except for the list of methods that a router sends. */
-function isPreflightResponse(status: number, header: HeaderOf, hasContent: boolean): boolean {
-  const has = (name: string) => (header(name) ?? undefined) !== undefined
-  const isCors = has('access-control-allow-origin') || has('access-control-allow-methods')
-  const isEmpty = has('content-length')
-    ? `${header('content-length')}` === '0'
-    : !has('content-type') && !hasContent
-  return isCors && status < 300 && (status === 204 || isEmpty || has('allow'))
-}
+  /** Counts a preflight that the limiter has not refused, or returns its denial. */
+  admit(steps: readonly Step[], policies = ''): Denial | undefined {
+    const nowMs = performance.now()
+    if (nowMs >= this.#minuteEndMs) {
+      this.#counts.clear()
+      this.#minuteEndMs = nowMs + MINUTE_MS
+    }
+    const raised: [string, number][] = []
+    for (const step of steps) {
+      const own = `${step.rule} ${step.key}`
+      const id = this.#counts.size < KEYS_MAX || this.#counts.has(own) ? own : ''
+      const count = this.#counts.get(id) ?? 0
+      const allowance = id === own ? this.#allowanceOf(step, policies) : ALLOWANCE_DEFAULT
+      if (count >= allowance) return this.#deny(step, Math.ceil(this.#minuteEndMs - nowMs))
+      raised.push([id, count + 1])
+    }
+    for (const [id, count] of raised) this.#counts.set(id, count)
+    return undefined
+  }
 
-function settlesInTime(promise: Promise<unknown>): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ANSWER_MS_MAX, false)
-    void promise.then(() => {
-      clearTimeout(timer)
-      resolve(true)
+  #allowanceOf(step: Step, policies: string): number {
+    if (keylessSteps.has(step) || this.rulesWithPermits.has(step.rule)) return ALLOWANCE_DEFAULT
+    const requests = [...policies.matchAll(POLICY)]
+      .filter(([, rule]) => rule === step.rule || rule === encodeURIComponent(step.rule))
+      .map(([, , quota, seconds]) => Number(quota) * (1 + Math.floor(60 / Number(seconds))))
+    return requests.length === 0 ? ALLOWANCE_DEFAULT : SPARE_PREFLIGHTS + Math.min(...requests)
+  }
+
+  #deny({ rule }: Step, retryAfterMs: number): Denial {
+    this.#warnings.once(
+      `A key of the rule "${rule}" sends too many preflights, and gets 429. If they come from browsers, put the CORS handler first, before the limit.`,
+    )
+    const seconds = `${Math.ceil(retryAfterMs / 1_000)}`
+    const body = problem('quota_exceeded', `Too many preflights: retry in ${seconds} s.`, {
+      'violated-policies': [rule],
+      retryAfterMs,
     })
-  })
+    return {
+      allowed: false,
+      status: body.status,
+      headers: { 'retry-after': seconds },
+      problem: body,
+    }
+  }
 }

@@ -18,7 +18,7 @@ export function reportUnlogged({ allowed, failure }: FallbackAnswer, warnings: W
   if (loggedFailures.has(failure)) return
   const effect = allowed ? 'Requests pass without a limit' : 'Requests are denied'
   const text = `${effect}, because the limiter fails (${failure.code}): ${failure.detail}`
-  warnings.everyMinute(text, 'failure')
+  warnings.everyMinute(text, effect)
 }
 
 export function reportUnavailable<Request>(

@@ -5,9 +5,11 @@ import {
   AllowedOrigins,
   EXPOSE_HEADERS,
   exposedHeaders,
+  originSet,
 } from '../guard/cors-headers.ts'
 import type { Denial } from '../guard/denial.ts'
 import { runHandler } from '../guard/reports.ts'
+import { mergedFields } from '../guard/several-limits.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import type { ExpressRequest, ExpressResponse } from './express-types.ts'
 import {
@@ -22,7 +24,7 @@ import type { Source } from './limiter-adapter.ts'
 import { checkSourceAndRules, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { publicError } from './public-error.ts'
-import { type GuardResult, mergeHeader, RateLimitGuard, runDecision } from './rate-limit-guard.ts'
+import { type GuardResult, RateLimitGuard, runDecision } from './rate-limit-guard.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
@@ -73,7 +75,8 @@ export function rateLimit<
     throw new OptionError('rateLimit: missing option "rule"')
   }
   const guard = new RateLimitGuard<Request>(valid, limits, warnings)
-  const origins = new AllowedOrigins()
+  const origins = new AllowedOrigins(warnings)
+  const listedOrigins = originSet(valid.origins)
 
   function limit(request: Request, response: Response, next: (error?: unknown) => void): void {
     if (deniedStatus !== undefined) {
@@ -84,15 +87,17 @@ export function rateLimit<
     const applyResult = (result: GuardResult) => {
       if (response.headersSent && result.allowed) void result.held?.release()
       if (response.headersSent || 'isAbandoned' in result) return
-      setHeaders(response, result.headers)
+      const header = (name: string) => response.getHeader(name)
+      setHeaders(
+        response,
+        mergedFields(result.headers, header, result.allowed ? undefined : 'this'),
+      )
       const { origin } = request.headers
-      if (origin !== undefined) followCors(origin, response, origins, !result.allowed)
-      if (!result.allowed) {
-        runHandler(() => deny(request, response, result), next)
-        return
-      }
-      guard.follow(result, response, { request, response, count })
-      next()
+      if (origin !== undefined) followCors(origin, response, origins)
+      if (result.allowed) return guard.pass(result, response, { request, response, count }, next)
+      const cors = origins.missingFields(listedOrigins, (name) => request.headers[name], header)
+      setHeaders(response, Object.entries(cors))
+      runHandler(() => deny(request, response, result), next)
     }
     const fail = (error: unknown) => {
       if (!response.headersSent) next(publicError(error, warnings))
@@ -128,22 +133,13 @@ export function rateLimit<
 const UNREAD_BODY =
   'rateLimit reads `request.body` before it is parsed, so it is undefined: add express.json() before rateLimit'
 
-function setHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
-  for (const [name, value] of Object.entries(headers)) {
-    response.setHeader(name, mergeHeader(name, response.getHeader(name), value))
-  }
+function setHeaders(response: ServerResponse, fields: readonly [string, string][]): void {
+  for (const [name, value] of fields) response.setHeader(name, value)
 }
 
 /** The app may set its CORS fields after the limit was checked. */
-function followCors(
-  origin: string,
-  response: ServerResponse,
-  origins: AllowedOrigins,
-  isDenied: boolean,
-): void {
+function followCors(origin: string, response: ServerResponse, origins: AllowedOrigins): void {
   const header = (name: string) => response.getHeader(name)
-  const missing = isDenied ? origins.missingFields(origin, header) : []
-  for (const [name, value] of missing) response.setHeader(name, value)
   const { writeHead } = response
   response.writeHead = (...args: unknown[]) => {
     origins.note(origin, header)

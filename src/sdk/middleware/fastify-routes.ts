@@ -1,4 +1,5 @@
 import type { FastifyContextConfig, FastifyRequest } from 'fastify'
+import { originSet } from '../guard/cors-headers.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { checkSourceAndRules, FASTIFY_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
@@ -9,6 +10,7 @@ export interface RouteGuard extends Required<Pick<RouteRateLimit, 'count' | 'hoo
   readonly guard: RateLimitGuard<FastifyRequest>
   readonly onDenied: RouteRateLimit['onDenied']
   readonly compare: RouteRateLimit['compare']
+  readonly origins: ReadonlySet<string>
 }
 
 interface RouteSettings {
@@ -64,6 +66,6 @@ export class RouteGuards {
     const { rule, all, hook = 'onRequest', count = 'all', onDenied, compare } = options
     if (rule === undefined && all === undefined) return undefined
     const guard = new RateLimitGuard(options, options, this.#warnings)
-    return { guard, hook, count, onDenied, compare }
+    return { guard, hook, count, onDenied, compare, origins: originSet(options.origins) }
   }
 }

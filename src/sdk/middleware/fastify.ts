@@ -16,6 +16,7 @@ import {
 } from '../guard/cors-headers.ts'
 import type { Denial } from '../guard/denial.ts'
 import { runHandler } from '../guard/reports.ts'
+import { mergedFields } from '../guard/several-limits.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { type RouteGuard, RouteGuards } from './fastify-routes.ts'
@@ -23,7 +24,7 @@ import { type Awaitable, whenKnown } from './limit-options.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { afterCall, ResponseWatch } from './outcome/response-watch.ts'
 import { publicError } from './public-error.ts'
-import { type GuardResult, mergeHeader, runDecision } from './rate-limit-guard.ts'
+import { type GuardResult, runDecision } from './rate-limit-guard.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
@@ -63,10 +64,13 @@ export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
   { name: 'weir', fastify: '5.x' },
 )
 
+/** Their CORS fields may come from the `origins` of one route, so other routes do not repeat them. */
+const deniedReplies = new WeakSet<FastifyReply>()
+
 function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings): void {
   /** The guards of requests that are checked after their body is read. */
   const postponed = new WeakMap<FastifyRequest, RouteGuard>()
-  const origins = new AllowedOrigins()
+  const origins = new AllowedOrigins(warnings)
 
   app.addHook('onRoute', (route) => {
     if (guards.forRoute(route) !== undefined) route.handler = followed(route.handler)
@@ -114,7 +118,7 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
     const { origin } = request.headers
     if (origin === undefined) return next()
     const header = (name: string) => reply.getHeader(name)
-    origins.note(origin, header)
+    if (!deniedReplies.has(reply)) origins.note(origin, header)
     const exposed = header(ALLOW_ORIGIN) ? exposedHeaders(header) : undefined
     if (exposed !== undefined) reply.header(EXPOSE_HEADERS, exposed)
     next()
@@ -174,22 +178,20 @@ function applyResult(exchange: Exchange, routeGuard: RouteGuard, result: GuardRe
   const { request, reply, next } = exchange
   if (reply.sent && result.allowed) void result.held?.release()
   if (reply.sent || 'isAbandoned' in result) return
-  for (const [name, value] of Object.entries(result.headers)) {
-    reply.header(name, mergeHeader(name, reply.getHeader(name), value))
-  }
+  const header = (name: string) => reply.getHeader(name)
+  const fields = mergedFields(result.headers, header, result.allowed ? undefined : 'this')
+  for (const [name, value] of fields) reply.header(name, value)
+  const { guard, count, origins } = routeGuard
   if (!result.allowed) {
-    const missing = exchange.origins.missingFields(request.headers.origin, (name) =>
-      reply.getHeader(name),
-    )
-    for (const [name, value] of missing) reply.header(name, value)
+    deniedReplies.add(reply)
+    reply.headers(exchange.origins.missingFields(origins, (name) => request.headers[name], header))
     runHandler(
       () => sendDenial(routeGuard, request, reply, result),
       (error) => fail(exchange, error),
     )
     return
   }
-  routeGuard.guard.follow(result, reply.raw, { request, response: reply, count: routeGuard.count })
-  next()
+  guard.pass(result, reply.raw, { request, response: reply, count }, next)
 }
 
 function sendDenial(

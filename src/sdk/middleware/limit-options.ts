@@ -3,6 +3,7 @@ import type { HeaderFamily } from '../../protocols/http/rate-limit-headers.ts'
 import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Priority } from '../client/priority.ts'
+import type { Origins } from '../guard/cors-headers.ts'
 import type { UsedTokens } from '../guard/limiter-result.ts'
 
 /** How the requests of an app are limited. The same for every framework. */
@@ -52,12 +53,16 @@ export interface LimitOptions<Request> {
   readonly allowList?: readonly string[]
   /**
    * What happens to a request without a key: denied with 400 (`deny`, the default), or not limited
-   * (`skip`). CORS preflights, which never have an API key, pass.
+   * (`skip`). With `deny`, a CORS preflight is checked under its address.
    */
   readonly onMissingKey?: 'deny' | 'skip'
+  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */
+  readonly onFailure?: 'open' | 'closed'
+  /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
+  readonly origins?: Origins
   /**
    * Is called for each request that the limiter could not check. `answer.allowed` is whether the
-   * request passes, according to the client's `onFailure`.
+   * request passes, according to `onFailure`.
    */
   readonly onUnavailable?: (request: Request, answer: FallbackAnswer) => void
   /**

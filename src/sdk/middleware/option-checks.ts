@@ -2,6 +2,7 @@ import { suggestion } from '../../base/documents/suggestion.ts'
 import { MAX_WAIT_MS } from '../../core/limiter/check.ts'
 import { STEPS_MAX } from '../../rules/evaluation/rule-answer.ts'
 import { parseNetwork } from '../../rules/matching/ip-network.ts'
+import { ORIGINS_OPTION } from '../guard/cors-headers.ts'
 import type { Warnings } from './warnings.ts'
 
 /** An error in the code of the app. It can name rules, so clients must not see its message. */
@@ -87,6 +88,8 @@ export const LIMIT_OPTIONS = {
     accepts: (value) => Number.isInteger(value) && Number(value) >= 400 && Number(value) < 600,
   },
   onMissingKey: oneOf('deny', 'skip'),
+  onFailure: oneOf('open', 'closed'),
+  origins: ORIGINS_OPTION,
   onUnavailable: FUNCTION,
   onDenied: FUNCTION,
   headers: oneOf('draft-11', 'draft-12', 'legacy', 'both', 'none'),

@@ -2,19 +2,22 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import { containsNetwork, networkOf, parseNetwork } from '../../rules/matching/ip-network.ts'
 import type { Check, Step, StepsCheck } from '../client/client.ts'
-import { firstStepOf, isJoint } from '../client/request-body.ts'
+import { isJoint } from '../client/request-body.ts'
 import { waitForSlot } from '../client/wait-for-slot.ts'
 import { costDenial, type Denial, limitDenial, missingKeyDenial } from '../guard/denial.ts'
 import { HeldTokens, type TokenReturn, warnAboutKeptTokens } from '../guard/held-tokens.ts'
 import {
-  isListField,
   type LimitAnswer,
   type LimiterResult,
+  policiesOf,
   type UsedTokens,
+  withOnFailure,
 } from '../guard/limiter-result.ts'
-import { type EndPreflight, Preflights } from '../guard/preflights.ts'
+import { Preflights } from '../guard/preflights.ts'
 import { reportUnavailable } from '../guard/reports.ts'
+import { GivenLimits } from '../guard/several-limits.ts'
 import { type CountedRequest, usedTokens } from '../guard/used-tokens.ts'
+import { runAsHolder } from './app-calls/permit-ledger.ts'
 import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
@@ -38,8 +41,6 @@ interface AllowedRequest {
   readonly held?: HeldTokens | undefined
   /** The rules that were asked. */
   readonly steps?: readonly Step[]
-  /** Only for a CORS preflight that passes without a check. */
-  readonly endPreflight?: EndPreflight
 }
 
 /** The response was closed while the request waited, so there is nothing to handle or to send. */
@@ -49,12 +50,6 @@ interface AbandonedRequest {
 }
 
 export type GuardResult = AllowedRequest | Denial | AbandonedRequest
-
-/** The response of a framework. */
-interface FrameworkResponse {
-  readonly statusCode: number
-  getHeader(name: string): unknown
-}
 
 /** The check of a request, or its result if it needs none. */
 type Prepared = Check | StepsCheck | GuardResult
@@ -71,7 +66,8 @@ export class RateLimitGuard<Request extends object> {
   readonly #limiter: LimiterAdapter
   readonly #limiterState: LimiterState
   readonly #tokenReturn: TokenReturn
-  readonly #preflights = new Preflights()
+  readonly #preflights: Preflights
+  readonly #givenLimits: GivenLimits
   readonly #allowList: AllowList
   readonly #warnings: Warnings
   readonly #proxyTrust: ProxyTrust
@@ -102,6 +98,8 @@ export class RateLimitGuard<Request extends object> {
     this.#steps = new RequestSteps(options, this.#proxyTrust, state.addresses)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
     const limiter = source.client ?? source.node
+    this.#preflights = new Preflights(warnings)
+    this.#givenLimits = GivenLimits.of(limiter)
     this.#loadReporters = new Map(
       this.#steps.rules.map((rule) => [
         rule,
@@ -117,7 +115,8 @@ export class RateLimitGuard<Request extends object> {
 
   /** Calls the functions of the app. */
   prepare(request: Request): Awaitable<Prepared> {
-    const { skip, all, usage } = this.#options
+    const { skip, compare } = this.#options
+    if (compare !== undefined && isPreflightRequest(request)) return NOT_LIMITED
     if (this.#allowList.includes(request) && this.#proxyTrust.isClientAddress(request)) {
       return NOT_LIMITED
     }
@@ -125,23 +124,29 @@ export class RateLimitGuard<Request extends object> {
       if (isSkipped === true) return NOT_LIMITED
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
         if ('missingFor' in steps) return missingKeyDenial(steps.missingFor, steps.isAddress)
-        if (steps[0] === undefined) return NOT_LIMITED
-        const check = all === undefined ? steps[0] : { all: steps }
-        return usage ? Object.assign(check, { usage }) : check
+        return steps.length === 0 ? NOT_LIMITED : this.#checkOf(steps)
       })
     })
+  }
+
+  #checkOf(steps: readonly Step[]): Check | StepsCheck {
+    const { all, usage } = this.#options
+    const check = all === undefined ? (steps[0] as Step) : { all: steps }
+    return usage ? Object.assign(check, { usage }) : check
   }
 
   /** Asks the limiter, if `prepare` returned a check. A wait ends when `response` is closed. */
   check(request: Request, prepared: Prepared, response?: RawResponse): Awaitable<GuardResult> {
     if ('allowed' in prepared) return prepared
     if (!isPreflightRequest(request)) return this.#check(request, prepared, response)
-    const charge = async () => {
-      await this.#hold(stepsOf(prepared), await this.#limiter.check(prepared, {}))?.release()
-    }
-    return this.#preflights.admit(firstStepOf(prepared), charge).then((endPreflight) => {
-      if (endPreflight === undefined) return this.#check(request, prepared, response)
-      return { allowed: true, headers: {}, endPreflight }
+    const steps = stepsOf(prepared)
+    const context = { traceparent: traceparentOf(request) }
+    const ask = () =>
+      this.#preflights.ask(steps, (asked) => this.#limiter.check(this.#checkOf(asked), context))
+    return whenKnown(this.#withPlainAddresses(steps, ask), (given): GuardResult => {
+      const result = given && this.#receive(request, given)
+      if (result?.answer.allowed === false) return limitDenial(result)
+      return this.#preflights.admit(steps, result && policiesOf(result)) ?? NOT_LIMITED
     })
   }
 
@@ -174,21 +179,30 @@ export class RateLimitGuard<Request extends object> {
   }
 
   /**
-   * Call it with each result that lets a request through, before its handler starts. Most requests need
-   * nothing: only permits, `count` and adaptive limits depend on how a request ends.
+   * Lets an allowed request through: `next` starts its handler. Most requests need nothing
+   * else: only permits, `count` and adaptive limits depend on how a request ends.
    */
-  follow<Response extends FrameworkResponse>(
-    { answer, held, steps = [], endPreflight }: AllowedRequest,
+  pass<Response extends { readonly statusCode: number }>(
+    result: AllowedRequest,
+    raw: RawResponse,
+    counted: CountedRequest<Request, Response>,
+    next: () => void,
+  ): void {
+    this.#follow(result, raw, counted)
+    const permits = result.held?.permits
+    if (!permits?.length) next()
+    else {
+      for (const { rule } of permits) this.#preflights.rulesWithPermits.add(rule)
+      runAsHolder(permits, raw, next)
+    }
+  }
+
+  #follow<Response extends { readonly statusCode: number }>(
+    { answer, held, steps = [] }: AllowedRequest,
     raw: RawResponse,
     counted: CountedRequest<Request, Response>,
   ): void {
     const { response } = counted
-    if (endPreflight !== undefined) {
-      // Only the end shows what a handler does whose client has left.
-      const onEnded = (_: boolean, hasContent: boolean) =>
-        endPreflight(response.statusCode, (name) => response.getHeader(name), hasContent)
-      ResponseWatch.listen(raw, { onEnded })
-    }
     if (answer === undefined || answer.failure !== undefined) return
     if (answer.steps !== undefined || answer.adapt !== undefined) {
       for (const [rule, reporter] of this.#loadReporters) {
@@ -300,11 +314,21 @@ export class RateLimitGuard<Request extends object> {
     this.#limiterState.warnings.everyMinute(text, 'compare')
   }
 
-  #toGuardResult(request: Request, steps: readonly Step[], result: LimiterResult): GuardResult {
-    const { answer, headers } = result
+  /** Applies `onFailure`, and gives the answer to the app. */
+  #receive(request: Request, result: LimiterResult): LimiterResult {
+    answersByRequest.set(request, result.answer)
+    if (result.answer.failure === undefined) return result
+    const answer = withOnFailure(result.answer, this.#options.onFailure)
     answersByRequest.set(request, answer)
-    if (answer.failure !== undefined) {
-      reportUnavailable(this.#options, request, answer, this.#limiterState.warnings)
+    reportUnavailable(this.#options, request, answer, this.#limiterState.warnings)
+    return { ...result, answer }
+  }
+
+  #toGuardResult(request: Request, steps: readonly Step[], given: LimiterResult): GuardResult {
+    const result = this.#receive(request, given)
+    const { answer, headers } = result
+    for (const step of steps) {
+      if (step.limits !== undefined) this.#givenLimits.note(this, step, this.#warnings)
     }
     if (!answer.allowed) return limitDenial(result)
     if (answer.failure === undefined && answer.delayMs && this.#options.maxWaitMs === undefined) {
@@ -344,14 +368,6 @@ function traceparentOf({
 
 function stepsOf(check: Check | StepsCheck): readonly Step[] {
   return isJoint(check) ? check.all : [check]
-}
-
-/**
- * Combines a header field of several limits. Draft fields are lists, so values are appended. For
- * all other fields, the last value wins.
- */
-export function mergeHeader(name: string, existing: unknown, value: string): string {
-  return isListField(name) && typeof existing === 'string' ? `${existing}, ${value}` : value
 }
 
 /**

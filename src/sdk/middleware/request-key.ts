@@ -36,6 +36,7 @@ export function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): bo
 
 /** See `isPreflight`. */
 export function isPreflightRequest({ method, headers }: Partial<IncomingMessage>): boolean {
-  const header = (name: string) => headers?.[name]?.toString()
+  if (headers?.origin === undefined) return false
+  const header = (name: string) => headers[name]?.toString()
   return isPreflight({ method, header })
 }

@@ -1,6 +1,7 @@
 import { descriptorTexts } from '../../base/descriptor-values.ts'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { Step } from '../client/client.ts'
+import { keylessStep } from '../guard/preflights.ts'
 import type { PlainAddresses } from './app-calls/plain-addresses.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
 import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
@@ -58,7 +59,10 @@ export class RequestSteps<Request extends object> {
     const { rule, key: keyOf = clientNetworkKey } = options
     return whenKnown(keyOf(request), (key: string | undefined | null) => {
       if (key === undefined || key === null) {
-        if (isPreflightRequest(request)) return this.#addFrom(index + 1, request, steps)
+        if (isPreflightRequest(request)) {
+          if (!this.#skipsMissingKey) steps.push(keylessStep(rule, clientNetworkKey(request)))
+          return this.#addFrom(index + 1, request, steps)
+        }
         const isAddress = keyOf === clientNetworkKey
         this.#proxyTrust.warnWithoutAddress(request, rule, isAddress)
         if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)
@@ -74,7 +78,8 @@ export class RequestSteps<Request extends object> {
   }
 
   #toStep(options: StepOptions<Request>, request: Request, key: string): Awaitable<Step> {
-    const { rule, cost, descriptors, limits } = options
+    const { rule, descriptors, limits } = options
+    const cost = isPreflightRequest(request) ? 0 : options.cost
     const isAddress = options.key === undefined || key === (request as AddressedRequest).ip
     if (isAddress) this.#proxyTrust.isClientAddress(request)
     return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>

@@ -89,10 +89,10 @@ describe.for(RELEASES)('permits, with a node of %s', (release) => {
     await repeat(3, async () => {
       const call = await app.begin()
       expect(await app.status()).toBe(429)
-      if (when === 'before') await app.refund()
+      if (when === 'before') await call.run(app.refund)
       call.respond(200)
       await call.reply
-      if (when === 'after') expect(await app.refund()).toHaveProperty('limit', 3)
+      if (when === 'after') expect(await call.run(app.refund)).toHaveProperty('limit', 3)
     })
     await app.begin()
     expect(await app.status()).toBe(429)

@@ -108,7 +108,7 @@ test('lets skipped requests and preflights pass', async () => {
   const responses = await Promise.all([
     setUp({ rule: 'blocked', skip: () => true }).send(),
     setUp({ rule: 'blocked', key: () => null, onMissingKey: 'skip' }).send(),
-    setUp({ rule: 'blocked', key: () => null }).send(ok, { method: 'OPTIONS', headers }),
+    setUp({ rule: 'three', key: () => null }).send(ok, { method: 'OPTIONS', headers }),
   ])
   expect(responses.map(({ status }) => status)).toEqual([200, 200, 200])
 })
@@ -144,6 +144,19 @@ describe.each([['all'], ['successful'], [(): number => 1], [(): number => 5]] as
       }
       await send(ok, { method: 'HEAD' })
       await expect(send(() => Promise.reject(new Error('broken')))).rejects.toThrow('broken')
+      expect(await remaining()).toBe(1)
+    })
+
+    test('returns if the handler throws at once, and stays while it outlasts its client', async () => {
+      const { send, remaining } = start()
+      await expect(send(() => JSON.parse('{'))).rejects.toThrow(SyntaxError)
+      const left = new AbortController()
+      const outlast = async () => {
+        left.abort()
+        expect(await send()).toHaveProperty('status', 429)
+        throw left.signal.reason
+      }
+      await expect(send(outlast, { signal: left.signal })).rejects.toThrow('aborted')
       expect(await remaining()).toBe(1)
     })
 

@@ -1,70 +1,95 @@
-import { once } from 'node:events'
-import { request } from 'node:http'
-import express from 'express'
-import { expect, test } from 'vitest'
-import { createGuard } from '../../../src/sdk/fetch/rate-limit.ts'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Preflights } from '../../../src/sdk/guard/preflights.ts'
-import { rateLimit } from '../../../src/sdk/middleware/express.ts'
-import { buildServers } from '../../support/http/http-servers.ts'
-import { openClient, serveHttp, startServers } from '../../support/http/test-servers.ts'
+import { WarningLog } from '../../../src/sdk/guard/warnings.ts'
+import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { type GUARDS, type Limit, startGuarded } from './every-guard.ts'
 
-const PREFLIGHT = {
-  method: 'OPTIONS',
-  headers: { origin: 'https://app.test', 'access-control-request-method': 'POST' },
+// The cases that all languages share are in scenarios.slow.test.ts.
+
+const PREFLIGHT = { preflight: true, origin: 'https://app.test' }
+const RULES = {
+  rules: [
+    { name: 'two', limits: [{ rate: '2/d' }], limits_from_request: true },
+    { name: 'jobs', limits: [{ algorithm: 'concurrency', count: 1, expires: '1h' }] },
+  ],
+  overrides: [{ rule: 'two', key: '127.0.0.0/8', limits: [{ rate: '0/s' }] }],
 }
-const CORS = { 'access-control-allow-origin': '*' }
-/** The rule allows three requests. */
-const COUNTED = [200, 200, 200, 429]
 
-/** All responses have a field of CORS, and the handler takes all methods. */
-function startApp(handler: express.RequestHandler): Promise<string> {
-  const limit = rateLimit({ node: buildServers().node, rule: 'per-user' })
-  const cors: express.RequestHandler = (_request, response, next) => {
-    response.set(CORS)
-    next()
+async function start(guard: (typeof GUARDS)[number], options: Limit) {
+  const client = openClient((await startServers({ rules: RULES })).url)
+  const { send } = await startGuarded(guard, [{ client, ...options }])
+  const preflight = async (key: string | null) => {
+    const { status, headers } = await send({ ...PREFLIGHT, key })
+    return [status, headers.get('x-remaining')]
   }
-  return serveHttp(express().use(cors, limit, handler))
+  return { client, send, preflight }
 }
 
-async function fourStatuses(send: () => Promise<Response>): Promise<number[]> {
-  const statuses: number[] = []
-  for (let sent = 0; sent < 4; sent++) statuses.push((await send()).status)
-  return statuses
-}
-
-test.each([
-  ['', [200, 200, 200, 200]],
-  ['work', COUNTED],
-])('preflights with the content %j and no type get %j', async (content, expected) => {
-  const url = await startApp((_request, response) => void response.end(content))
-  expect(await fourStatuses(() => fetch(url, PREFLIGHT))).toEqual(expected)
-})
-
-test('weir/fetch counts preflights that get content without a type', async () => {
-  const client = openClient((await startServers()).url)
-  const guard = createGuard({ client, rule: 'per-user', key: () => 'a' })
-  const handler = () => new Response(new Uint8Array(4), { headers: CORS })
-  const send = () => guard(new Request('http://app.test/', PREFLIGHT), handler)
-  expect(await fourStatuses(send)).toEqual(COUNTED)
-})
-
-test('preflights count if their client leaves before a handler sends content', async () => {
-  let leave = (): unknown => undefined
-  const url = await startApp((_request, response) => {
-    response.once('close', () => setImmediate(() => response.json('work')))
-    leave()
+describe.for(['Express 5', 'weir/fetch'] as const)('%s', (guard) => {
+  test('a preflight does not wait for a permit, and calls neither `cost` nor `count`', async () => {
+    const called = vi.fn()
+    const app = await start(guard, { rule: 'jobs', maxWaitMs: 60_000, cost: called, count: called })
+    await app.client.check({ rule: 'jobs', key: 'a' })
+    expect([await app.preflight('a'), called.mock.calls]).toEqual([[200, '0'], []])
   })
-  const statuses: unknown[] = []
-  for (let sent = 0; sent < 4; sent++) {
-    const call = request(url, { ...PREFLIGHT, agent: false }).end()
-    leave = () => call.destroy()
-    const [response] = await once(call, 'response').catch(() => [])
-    statuses.push(response?.resume().statusCode)
-  }
-  expect(statuses).toEqual([undefined, undefined, undefined, 429])
+
+  test('a preflight without a key has the block of its network, and calls no function', async () => {
+    const called = vi.fn()
+    const app = await start(guard, { rule: 'two', descriptors: called, limits: called })
+    expect([await app.preflight(null), called.mock.calls]).toEqual([[429, null], []])
+  })
+
+  test('a preflight is checked without limits that the node rejects', async () => {
+    const app = await start(guard, { rule: 'two', limits: () => [{ rate: 'undefined/m' }] })
+    expect(await app.preflight('a')).toEqual([200, '2'])
+    expect(await app.preflight('127.0.0.1')).toEqual([429, null])
+  })
+
+  test('an unknown rule is no error of a preflight', async () => {
+    expect(await (await start(guard, { rule: 'none' })).preflight('a')).toEqual([200, null])
+  })
+
+  test('`origins` accepts a default port, but no host, pattern or path', async () => {
+    const app = await start(guard, { rule: 'two', origins: ['https://app.test:443/'] })
+    const { headers } = await app.send({ key: null, origin: PREFLIGHT.origin })
+    expect(headers.get('access-control-allow-origin')).toBe(PREFLIGHT.origin)
+    for (const origin of ['app.test', 'https://*.app.test', 'https://app.test/a', 'null']) {
+      const limit = { client: app.client, rule: 'two', origins: [origin] }
+      await expect(startGuarded(guard, [limit])).rejects.toThrow('"origins" must be')
+    }
+  })
 })
 
-test('a preflight with a long key is checked, so that the key is not kept', async () => {
-  const step = { rule: 'per-user', key: 'k'.repeat(16_000) }
-  expect(await new Preflights().admit(step, () => undefined)).toBeUndefined()
+test('a preflight is checked under all steps, also if two of one rule lack their keys', async () => {
+  const app = await start('Express 5', {
+    all: [{ rule: 'jobs' }, { rule: 'two' }, { rule: 'two' }],
+  })
+  expect(await app.preflight(null)).toEqual([429, null])
+})
+
+describe('the allowance', () => {
+  const POLICIES = '"user";q=6;w=3600, "team/1";q=10;w=1, "team/2";q=9000;w=86400'
+
+  /** Returns a function that says how many of 12,000 preflights pass. It gets their keys by rule. */
+  function flood() {
+    const preflights = new Preflights(new WarningLog(() => undefined))
+    return (keysOf: (at: number) => Record<string, string>) =>
+      Array.from({ length: 12_000 }, (_, at) => Object.entries(keysOf(at)))
+        .map((keys) => keys.map(([rule, key]) => ({ rule, key })))
+        .filter((steps) => preflights.admit(steps, POLICIES) === undefined).length
+  }
+
+  test('is that of each step, and renews after a minute', () => {
+    const now = vi.spyOn(performance, 'now').mockReturnValue(0)
+    onTestFinished(() => now.mockRestore())
+    const passing = flood()
+    expect(passing(() => ({ team: 't', user: 'a' }))).toBe(16)
+    expect(passing((at) => ({ team: 't', user: `${at}` }))).toBe(620 - 16)
+    now.mockReturnValue(60_000)
+    expect(passing(() => ({ team: 't', user: 'a' }))).toBe(16)
+  })
+
+  test('is shared by all keys after the first 10,000', () => {
+    expect(flood()((at) => ({ user: `${at}` }))).toBe(11_000)
+  })
 })

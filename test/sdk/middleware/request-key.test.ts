@@ -76,7 +76,7 @@ test('a long text that a proxy gives as the address is hashed', async () => {
   expect(await keysOf([{ ip }], () => ip)).toEqual([expect.stringMatching(/^sha256:/)])
 })
 
-test('a CORS preflight without a key is not limited', () => {
+test('a CORS preflight needs no key', () => {
   const guard = new RateLimitGuard<Partial<IncomingMessage>>(buildServers(), {
     rule: 'per-user',
     key: () => undefined,

@@ -1,33 +1,41 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { EventEmitter } from 'node:events'
+import type { ServerResponse } from 'node:http'
 import type { Step } from '../../client/client.ts'
 import type { Adjust } from '../../guard/limiter-result.ts'
 import { RecentMap } from '../../guard/recent-map.ts'
 import type { Warnings } from '../warnings.ts'
 
 const KEYS_MAX = 10_000
-/** How long after the end of a request a refund of the app is still taken for its permit. */
+/** Timers and connections that a handler opens keep its context. After this time, it means nothing. */
 const LATE_REFUND_MS = 60_000
+const WHILE_HELD = Number.POSITIVE_INFINITY
 
-/** The permits of one key in this process, in numbers of checks. */
-interface KeyPermits {
-  /** Of requests whose handler runs. */
-  held: number
-  /** Those of `held` that the app has refunded. */
-  refunded: number
-  /** Returned by the middleware, and not refunded by the app since. */
-  returned: number
-  returnedMs: number
-  /** Taken by the app without the middleware. */
-  own: number
-  /** All that were sent back. It only grows. */
-  sent: number
+/** The steps of the request whose code runs. Node tracks nothing until a request takes a permit. */
+const running = new AsyncLocalStorage<Step[]>()
+const stepsByResponse = new WeakMap<object, Step[]>()
+
+/** Runs the handler of a request with permits, and the listeners of its events, in its context. */
+export function runAsHolder(steps: readonly Step[], response: ServerResponse, next: () => void) {
+  const all = stepsByResponse.get(response) ?? []
+  stepsByResponse.set(response, all)
+  all.push(...steps)
+  for (const emitter of [response, response.req].filter(Boolean) as EventEmitter[]) {
+    const { emit } = emitter
+    emitter.emit = (...args) => running.run(all, () => Reflect.apply(emit, emitter, args))
+  }
+  running.run(all, next)
 }
 
 /**
- * Up to release 0.3.0, apps refund the permits of their requests. Since 0.4.0, the middleware does. Here
- * the first of the two returns a permit, and the second does nothing.
+ * Up to release 0.3.0, a request refunds its own permit. Since 0.4.0, the middleware does. The first of
+ * the two returns it. All other refunds are sent as they are.
  */
 export class PermitLedger {
-  readonly #keys = new RecentMap<KeyPermits>(KEYS_MAX)
+  /** For each permit that its request has not refunded: until when it can do that. */
+  readonly #refundableUntilMs = new WeakMap<Step, number>()
+  /** Permits that requests have taken and returned, and those that the app holds by its own checks. */
+  readonly #keys = new RecentMap<{ taken: number; returned: number; own: number }>(KEYS_MAX)
   /** The rules under which requests have taken permits. */
   readonly #rules = new Set<string>()
   readonly #warnings: Warnings
@@ -38,33 +46,27 @@ export class PermitLedger {
 
   hold(step: Step): void {
     this.#rules.add(step.rule)
-    this.#open(step).held += 1
+    this.#refundableUntilMs.set(step, WHILE_HELD)
+    this.#countsOf(step).taken += 1
   }
 
-  /** False if the app has returned the permit. */
+  /** False if the request has returned the permit. */
   end(step: Step): boolean {
-    const permits = this.#open(step)
-    permits.held = Math.max(0, permits.held - 1)
-    if (permits.refunded > 0) {
-      permits.refunded -= 1
-      return false
-    }
-    permits.returned = recentlyReturned(permits) + 1
-    permits.returnedMs = performance.now()
-    permits.sent += 1
+    if (!this.#refundableUntilMs.has(step)) return false
+    this.#refundableUntilMs.set(step, performance.now() + LATE_REFUND_MS)
+    this.#countsOf(step).returned += 1
     return true
   }
 
   /** Warns if the limiter has fewer permits in use than the requests of this process hold. */
   verify(step: Step, refund: ReturnType<Adjust>): void {
-    const permits = this.#open(step)
-    const { held, refunded, sent } = permits
+    const counts = this.#countsOf(step)
+    const { taken } = counts
     const compare = ({ limit, remaining, consistency }: Awaited<typeof refund>) => {
-      const stillHeld = held - refunded - (permits.sent - sent)
       const isHealthy = consistency === 'exact' || consistency === 'bounded'
-      if (!isHealthy || limit - remaining >= stillHeld) return
+      if (!isHealthy || limit - remaining >= taken - counts.returned) return
       this.#warnings.once(
-        `More requests run under the rule "${step.rule}" than have a permit. If the app refunds permits with another client or in another process, remove that: the middleware returns them. Otherwise raise "expires".`,
+        `More requests run under the rule "${step.rule}" than have a permit. If the app refunds their permits with another client or outside their handlers, remove that: the middleware returns them. Otherwise raise "expires".`,
       )
     }
     refund.then(compare, () => undefined)
@@ -72,38 +74,33 @@ export class PermitLedger {
 
   /** The app has taken tokens without the middleware. */
   noteTaken(step: Step, isPermit: boolean): void {
-    if (isPermit || this.#rules.has(step.rule)) this.#open(step).own += 1
+    if (isPermit || this.#rules.has(step.rule)) this.#countsOf(step).own += 1
   }
 
-  /** Call it for a refund of the app. False if the permit has returned already. */
-  takeRefund(step: Step): boolean {
-    const permits = this.#keys.get(idOf(step))
-    if (permits === undefined) return true
-    if (permits.own > 0) permits.own -= 1
-    else if (recentlyReturned(permits) > 0) {
-      permits.returned -= 1
+  /** Call it for a refund of the app. False if it is for a permit that has returned already. */
+  takeRefund({ rule, key, cost = 1 }: Step): boolean {
+    const counts = this.#keys.get(`${rule} ${key}`)
+    if (counts !== undefined && counts.own > 0) {
+      counts.own -= 1
+      return true
+    }
+    for (const step of running.getStore() ?? []) {
+      const untilMs = this.#refundableUntilMs.get(step) ?? 0
+      const isSame = step.rule === rule && step.key === key && (step.cost ?? 1) === cost
+      if (!isSame || untilMs < performance.now()) continue
+      this.#refundableUntilMs.delete(step)
+      if (untilMs === WHILE_HELD) this.#countsOf(step).returned += 1
       this.#warnings.once(
-        `The app refunds permits of the rule "${step.rule}" that have returned when their handler ended. These refunds have no effect: remove them. For work that goes on after the response, take the permit with "check" instead of the middleware.`,
+        `A request refunds its own permit of the rule "${rule}", which returns only once: remove the refund, because the middleware sends it. If it is for a permit of another process, send it with a second client.`,
       )
-      return false
-    } else if (permits.refunded < permits.held) permits.refunded += 1
-    permits.sent += 1
+      return untilMs === WHILE_HELD
+    }
     return true
   }
 
-  #open(step: Step): KeyPermits {
-    const id = idOf(step)
-    const none = { held: 0, refunded: 0, returned: 0, returnedMs: 0, own: 0, sent: 0 }
-    const permits = this.#keys.get(id) ?? none
-    this.#keys.set(id, permits)
-    return permits
+  #countsOf({ rule, key }: Step) {
+    const counts = this.#keys.get(`${rule} ${key}`) ?? { taken: 0, returned: 0, own: 0 }
+    this.#keys.set(`${rule} ${key}`, counts)
+    return counts
   }
-}
-
-function recentlyReturned({ returned, returnedMs }: KeyPermits): number {
-  return performance.now() - returnedMs < LATE_REFUND_MS ? returned : 0
-}
-
-function idOf({ rule, key }: Step): string {
-  return `${rule} ${key}`
 }

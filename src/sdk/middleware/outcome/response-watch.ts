@@ -11,10 +11,9 @@ export interface OutcomeListener {
   onBegun?(): void
   /**
    * The handler has ended. `isAnswered` is false if the client has left before the response began.
-   * `hasContent` says whether it has written a body. Called again if a handler that only seemed to have
-   * ended writes more.
+   * Called again if a handler that only seemed to have ended writes more.
    */
-  onEnded?(isAnswered: boolean, hasContent: boolean): void
+  onEnded?(isAnswered: boolean): void
 }
 
 // When its client has left, a handler may stop without ending the response. It has ended when it has
@@ -46,7 +45,6 @@ export class ResponseWatch {
   readonly #listeners: OutcomeListener[] = []
   #hasBegun = false
   #isAnswered = false
-  #hasContent = false
   #isClosed = false
   #hasEnded = false
   /** Only Fastify shows the promise of a handler. */
@@ -68,9 +66,9 @@ export class ResponseWatch {
     this.#response = response
     watches.set(response, this)
     afterCall(response, 'writeHead', () => this.#onOutput())
-    afterCall(response, 'write', (chunk) => this.#onOutput(chunk))
-    afterCall(response, 'end', (chunk) => {
-      this.#onOutput(chunk)
+    afterCall(response, 'write', () => this.#onOutput())
+    afterCall(response, 'end', () => {
+      this.#onOutput()
       this.#end()
     })
     // Once the client has left, Node and the frameworks call it, too.
@@ -89,10 +87,7 @@ export class ResponseWatch {
     result.then(onSettled, onSettled)
   }
 
-  #onOutput(chunk?: unknown): void {
-    this.#hasContent ||= ArrayBuffer.isView(chunk)
-      ? chunk.byteLength > 0
-      : typeof chunk === 'string' && chunk !== ''
+  #onOutput(): void {
     this.#isAnswered ||= !this.#isClosed && !hasClientLeft(this.#response)
     if (!this.#hasBegun && !this.#isClosed) this.#notifyBegun()
     this.#hasBegun = true
@@ -131,20 +126,20 @@ export class ResponseWatch {
   }
 
   #notifyEnded(): void {
-    for (const listener of this.#listeners) listener.onEnded?.(this.#isAnswered, this.#hasContent)
+    for (const listener of this.#listeners) listener.onEnded?.(this.#isAnswered)
   }
 }
 
-/** Calls `notify` after each call of a method of this object, with its first argument. */
+/** Calls `notify` after each call of a method of this object. */
 export function afterCall<Name extends string>(
   target: Record<Name, (...args: never[]) => unknown>,
   name: Name,
-  notify: (first: unknown) => unknown,
+  notify: () => unknown,
 ): void {
   const original = target[name]
   target[name] = (...args) => {
     const result = Reflect.apply(original, target, args)
-    notify(args[0])
+    notify()
     return result
   }
 }

@@ -21,6 +21,7 @@ const RULES = [
   { name: 'slow', limits: [{ rate: '1/m', burst: 9, algorithm: 'leaky-bucket' }] },
   { name: 'shop', limits: [{ rate: '99/h' }], adapt: { down_to: '50%', when: { errors: '5%' } } },
 ]
+const JOB = { rule: 'jobs', key: 'ann' }
 
 const nodes = nodesToClose()
 const warnings = collectWarnings()
@@ -48,7 +49,11 @@ async function startWithNode([server, source]: (typeof cases)[number], options: 
     const answer = await ask(rule)
     return answer.type === 'answer' ? answer.limit - answer.remaining : answer.detail
   }
-  return { ...app, limiter, ask, taken }
+  const refund = async (cost?: number) => {
+    const check = { ...JOB, cost }
+    await ('refund' in limiter ? limiter.refund(check) : limiter.adjust('refund', check))
+  }
+  return { ...app, node, limiter, ask, taken, refund }
 }
 
 describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
@@ -118,18 +123,6 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     await expect.poll(() => app.taken('jobs')).toBe(0)
   })
 
-  test('a permit that the app refunds itself returns once', async () => {
-    const app = await start({ rule: 'jobs' })
-    const [first] = [await app.begin(), await app.begin()]
-    first.respond(200)
-    await expect.poll(() => app.taken('jobs')).toBe(1)
-    const check = { rule: 'jobs', key: 'ann' }
-    await ('refund' in app.limiter
-      ? app.limiter.refund(check)
-      : app.limiter.adjust('refund', check))
-    expect(await app.taken('jobs')).toBe(1)
-  })
-
   test('a request that does not count returns its permit and the tokens beside it', async () => {
     const app = await start({ rule: 'daily-jobs', count: 'failed' })
     expect(await repeat(5, app.status)).toEqual([200, 200, 200, 200, 200])
@@ -156,6 +149,57 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     await Promise.all([written.leave(), piped.leave()])
     written.stop()
     await expect.poll(() => Promise.all([app.taken('jobs'), app.taken('tokens')])).toEqual([0, 320])
+  })
+})
+
+describe.for(cases)('%s with a %s: refunds of the app', ([server, source]) => {
+  const start = () => startWithNode([server, source], { rule: 'jobs' })
+
+  test('a permit that its request refunds returns once, also from a listener', async () => {
+    const app = await start()
+    const [late, left] = [await app.begin(), await app.begin(), await app.begin()]
+    late.respond(200)
+    await expect.poll(() => app.taken('jobs')).toBe(2)
+    await late.run(app.refund)
+    expect(await app.taken('jobs')).toBe(2)
+    left.onClose(() => app.refund())
+    await left.leave()
+    await expect.poll(() => app.taken('jobs')).toBe(1)
+    left.respond(200)
+    await app.begin()
+    expect(await app.taken('jobs')).toBe(2)
+    expect(await ownWarnings()).toEqual([expect.stringMatching(/own permit.*"jobs"/)])
+  })
+
+  test('a handler returns a permit that the app has taken with a check', async () => {
+    const app = await start()
+    await (app.limiter as Pick<Client, 'check'>).check(JOB)
+    const call = await app.begin()
+    await call.run(app.refund)
+    call.respond(200)
+    await expect.poll(() => app.taken('jobs')).toBe(0)
+  })
+
+  if (source === 'node') return
+
+  test('permits of another pod return while requests run, and after them', async () => {
+    const app = await start()
+    await repeat(2, async () => app.node.check(JOB))
+    const call = await app.begin()
+    await app.refund()
+    call.respond(200)
+    await expect.poll(() => app.taken('jobs')).toBe(1)
+    await app.refund()
+    expect([await app.taken('jobs'), await ownWarnings()]).toEqual([0, []])
+  })
+
+  test('a handler returns permits of another pod that have another cost', async () => {
+    const app = await start()
+    await app.node.check({ ...JOB, cost: 2 })
+    const call = await app.begin()
+    await call.run(() => app.refund(2))
+    call.respond(200)
+    await expect.poll(() => app.taken('jobs')).toBe(0)
   })
 })
 
