@@ -89,6 +89,19 @@ func TestAHandlerThatIgnoresTheMethodStaysLimited(t *testing.T) {
 	}
 }
 
+func TestANewKeyInOneCheckDoesNotRenewThePreflightsOfAnother(t *testing.T) {
+	client, user, runs := weirtest.NewNode(t, map[string]int{"user": 5, "address": 2}).Client(weir.Closed), 0, 0
+	handler := client.LimitAll(func(r *http.Request) weir.Request {
+		return weir.Request{Checks: []weir.Check{{Rule: "user", Key: fmt.Sprint(user)}, {Rule: "address", Key: r.RemoteAddr}}}
+	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ }))
+	for user = range 20 {
+		send(handler, http.MethodOptions, page, "")
+	}
+	if runs != 12 {
+		t.Errorf("the handler ran %d times", runs)
+	}
+}
+
 func TestMiddlewareOptionsAreValidated(t *testing.T) {
 	client := weirtest.NewNode(t, map[string]int{"api": 0}).Client(weir.Closed)
 	for _, origin := range []string{"", "null", "app.test", "https://*.app.test", page + "/a", "https://a@app.test", page + "," + page} {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -113,8 +114,9 @@ type limit struct {
 	sharesDecision bool
 	learned        allowedOrigins
 	preflights     preflightCounts
-	// hasPermits is true once a request has taken a permit. RateLimit-Policy shows permits like a slow rate.
-	hasPermits                         atomic.Bool
+	// rulesWithPermits has the rules that have given a permit. RateLimit-Policy shows permits like a slow rate.
+	rulesWithPermits sync.Map
+
 	warnedOfOrigin, warnedOfPreflights atomic.Bool
 }
 
@@ -191,8 +193,10 @@ func (h *limitedHandler) serve(w http.ResponseWriter, r *http.Request, request R
 		return
 	}
 	defer h.client.release(ctx, request, decision)
-	if decision.Permit {
-		h.hasPermits.Store(true)
+	for _, step := range decision.Steps {
+		if step.Permit {
+			h.rulesWithPermits.LoadOrStore(step.Rule, true)
+		}
 	}
 	if decision.Delay > 0 {
 		advice := errors.New("set Check.MaxWait, or wait for the Delay of AnswerOf in the handler")

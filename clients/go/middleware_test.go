@@ -169,6 +169,14 @@ func TestAPreflightOnlyAsksAndUsesTheAddressForMissingKeys(t *testing.T) {
 	}
 }
 
+func TestAPreflightHasTheKeyThatTheBlockOfANetworkMatches(t *testing.T) {
+	client, requests := recording(t, Options{}, 200, `{"allowed":false,"reason":"blocked"}`)
+	status := sendPreflight(client, "192.0.2.1:1234", Check{Rule: "api", Key: "192.0.2.1:1234"})
+	if got := requests(); status != 429 || !slices.Equal(got, []string{`/v1/check {"rule":"api","key":"192.0.2.1/32","cost":0}`}) {
+		t.Errorf("got %d after %q", status, got)
+	}
+}
+
 func TestOnlyACheckWithAKeyCanFailAPreflight(t *testing.T) {
 	client := newClient(t, Options{URLs: []string{serve(t, func(w http.ResponseWriter, _ *http.Request, body string) {
 		if strings.Contains(body, "unknown") {
@@ -178,7 +186,7 @@ func TestOnlyACheckWithAKeyCanFailAPreflight(t *testing.T) {
 		}
 	})}})
 	for want, checks := range map[int][]Check{
-		200: {{Rule: "unknown"}}, 429: {{Rule: "unknown"}, {Rule: "a", Key: "ada"}}, 500: {{Rule: "unknown", Key: "ada"}},
+		200: {{Rule: "unknown"}}, 429: {{Rule: "unknown"}, {Rule: "a", Key: "ada", Limits: []Limit{{"rate": "unknown"}}}}, 500: {{Rule: "unknown", Key: "ada"}},
 	} {
 		if got := sendPreflight(client, "192.0.2.1:1234", checks...); got != want {
 			t.Errorf("%+v: got %d", checks, got)
@@ -189,15 +197,19 @@ func TestOnlyACheckWithAKeyCanFailAPreflight(t *testing.T) {
 func TestPreflightCountsAreBoundedAndLastAMinute(t *testing.T) {
 	var counts preflightCounts
 	start, admitted := time.Now(), 0
+	take := func(key int, after time.Duration) time.Duration {
+		_, wait := counts.take([]Check{{Key: fmt.Sprint(key)}}, start.Add(after), func(Check) float64 { return 1 })
+		return wait
+	}
 	for key := range 12_000 {
-		if counts.take(fmt.Sprint(key), 1, start) == 0 {
+		if take(key, 0) == 0 {
 			admitted++
 		}
 	}
 	if admitted != 11_000 || len(counts.counts) != 10_001 {
 		t.Errorf("admitted %d with %d counts", admitted, len(counts.counts))
 	}
-	if counts.take("0", 1, start.Add(59*time.Second)) != time.Second || counts.take("0", 1, start.Add(time.Minute)) != 0 {
+	if take(0, 59*time.Second) != time.Second || take(0, time.Minute) != 0 {
 		t.Error("the count does not end after a minute")
 	}
 }

@@ -2,8 +2,10 @@ package weir
 
 import (
 	"context"
+	"maps"
 	"math"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,7 +20,8 @@ const (
 	maxPreflightKeys = 10_000
 )
 
-var quotaAndWindow = regexp.MustCompile(`;q=(\d+);w=([1-9]\d*)`)
+// policyItem has the rule, quota and window of an item such as "login/2";q=30;w=3600.
+var policyItem = regexp.MustCompile(`"([^"]*?)(?:/\w+)?";q=(\d+);w=([1-9]\d*)`)
 
 // isPreflight says whether a request looks like a browser's question for permission. Any client can send one.
 func isPreflight(r *http.Request) bool {
@@ -33,50 +36,54 @@ func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Req
 		address = "preflight"
 	}
 	var all, keyed []Check
-	var counter string
 	for _, check := range request.Checks {
 		check.Cost, check.MaxWait = Tokens(0), 0
 		if key, ok := keyOf(r, check); ok && key != "" {
 			check.Key = key
-			keyed = append(keyed, check)
+			keyed = append(keyed, Check{Rule: check.Rule, Key: key, Cost: check.Cost})
 		} else {
 			// A browser does not send the headers that identify the user, so the rest of the check may be invalid.
 			check = Check{Rule: check.Rule, Key: address, Cost: check.Cost}
 		}
-		if !slices.ContainsFunc(all, func(other Check) bool { return other.Rule == check.Rule && other.Key == check.Key }) {
-			all, counter = append(all, check), counter+check.Rule+"\n"+check.Key+"\n"
+		if !slices.ContainsFunc(all, check.sharesCount) {
+			all = append(all, check)
 		}
 	}
-	lacksKey := len(keyed) < len(request.Checks)
 	decision, err := l.client.CheckAll(ctx, Request{Checks: all, Usage: request.Usage})
-	// The request that follows reports the errors of checks without a key, where a browser can show them.
+	// Missing headers must not fail a preflight. The request that follows reports any other error.
 	if err != nil && len(keyed) == 0 {
 		decision, err = Decision{Answer: Answer{Allowed: true, Rule: all[0].Rule, Reason: "key_missing"}}, nil
-	} else if err != nil && lacksKey {
+	} else if err != nil {
 		decision, err = l.client.CheckAll(ctx, Request{Checks: keyed, Usage: request.Usage})
 	}
 	if !decision.Allowed {
 		return decision, err
 	}
-	allowance := float64(sharedAllowance)
-	if !lacksKey && !l.hasPermits.Load() {
-		allowance = allowanceOf(decision.Header.Get("RateLimit-Policy"))
-	}
-	if wait := l.preflights.take(validKey(counter), allowance, time.Now()); wait > 0 {
-		l.warnOnce(ctx, &l.warnedOfPreflights, "weir: a client sends too many preflights, and gets 429: put the CORS handler before the limit", "rule", decision.Rule)
-		decision = Decision{Answer: Answer{Rule: decision.Rule, Reason: "over_limit", RetryAfter: wait}}
+	rule, wait := l.preflights.take(all, time.Now(), func(check Check) float64 {
+		if _, hasPermits := l.rulesWithPermits.Load(check.Rule); hasPermits || !slices.ContainsFunc(keyed, check.sharesCount) {
+			return sharedAllowance
+		}
+		return allowanceOf(check.Rule, decision.Header.Get("RateLimit-Policy"))
+	})
+	if wait > 0 {
+		l.warnOnce(ctx, &l.warnedOfPreflights, "weir: a client sends too many preflights, and gets 429: put the CORS handler before the limit", "rule", rule)
+		decision = Decision{Answer: Answer{Rule: rule, Reason: "over_limit", RetryAfter: wait}}
 	}
 	return decision, nil
 }
 
-// allowanceOf is a little more than the requests that the policies can allow within a minute.
-func allowanceOf(policies string) float64 {
+func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.Key == other.Key }
+
+// allowanceOf is a little more than the requests that the policies of a rule can allow within a minute.
+func allowanceOf(rule, policies string) float64 {
 	var requests []float64
-	for _, policy := range quotaAndWindow.FindAllStringSubmatch(policies, -1) {
-		// The pattern admits only numbers.
-		quota, _ := strconv.ParseFloat(policy[1], 64)
-		seconds, _ := strconv.ParseFloat(policy[2], 64)
-		requests = append(requests, quota*(1+math.Floor(minuteSeconds/seconds)))
+	for _, policy := range policyItem.FindAllStringSubmatch(policies, -1) {
+		if policy[1] == rule || policy[1] == url.PathEscape(rule) {
+			// The pattern admits only numbers.
+			quota, _ := strconv.ParseFloat(policy[2], 64)
+			seconds, _ := strconv.ParseFloat(policy[3], 64)
+			requests = append(requests, quota*(1+math.Floor(minuteSeconds/seconds)))
+		}
 	}
 	if requests == nil {
 		return sharedAllowance
@@ -91,19 +98,24 @@ type preflightCounts struct {
 	end    time.Time
 }
 
-// take returns 0 if it admits a preflight, or else the time until it does.
-func (p *preflightCounts) take(key string, allowance float64, now time.Time) time.Duration {
+// take counts a preflight for all its checks. Or it returns the rule that refuses it, and for how long.
+func (p *preflightCounts) take(checks []Check, now time.Time, allowanceOf func(Check) float64) (rule string, wait time.Duration) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if !now.Before(p.end) {
 		p.counts, p.end = map[string]float64{}, now.Add(time.Minute)
 	}
-	if p.counts[key] == 0 && len(p.counts) >= maxPreflightKeys {
-		key, allowance = "", sharedAllowance
+	raised := map[string]float64{}
+	for _, check := range checks {
+		key, allowance := check.Rule+" "+validKey(check.Key), allowanceOf(check)
+		if p.counts[key] == 0 && len(p.counts) >= maxPreflightKeys {
+			key, allowance = "", sharedAllowance
+		}
+		if p.counts[key] >= allowance {
+			return check.Rule, p.end.Sub(now)
+		}
+		raised[key] = p.counts[key] + 1
 	}
-	if p.counts[key] >= allowance {
-		return p.end.Sub(now)
-	}
-	p.counts[key]++
-	return 0
+	maps.Copy(p.counts, raised)
+	return "", 0
 }
