@@ -34,6 +34,19 @@ func (b *breaker) permit(now time.Time) (ask, probe bool) {
 	return false, true
 }
 
+func (b *breaker) isClosed() bool {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	return b.failures < breakerFailures
+}
+
+// halfOpen permits calls until the next failure.
+func (b *breaker) halfOpen() {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.failures = min(b.failures, breakerFailures-1)
+}
+
 func (b *breaker) record(now time.Time, failure *Failure) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()

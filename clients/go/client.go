@@ -62,6 +62,8 @@ type Client struct {
 	outages outageLog
 
 	givenLimits givenLimits
+	// callFailed is when a call has last ended without an answer.
+	callFailed atomic.Pointer[time.Time]
 }
 
 // New returns a client. It does not connect before the first call.

@@ -19,6 +19,8 @@ const (
 type exchange struct {
 	call *call
 	body []byte
+	// checkID lets a node count a repeated check once. It is empty unless the node has asked for ids.
+	checkID string
 	// timeoutMs is the time in which the node is asked to answer.
 	timeoutMs int64
 	posted    time.Time
@@ -79,6 +81,11 @@ func (e *exchange) fail(err error) {
 	isSent := sent.link != nil
 	isOwn := isExhaustion(err) || isSent && !sent.link.lose(sent.isReused)
 	e.end(failed(&Failure{Code: "unreachable", Detail: err.Error(), MayBeCounted: isSent, isOwn: isOwn}), nil)
+}
+
+// isBroken says whether the exchange has ended with an error of its connection.
+func (e *exchange) isBroken() bool {
+	return e.isDone() && e.reply.Failure != nil && e.reply.Failure.Code == "unreachable"
 }
 
 func (e *exchange) isDone() bool {

@@ -53,6 +53,7 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 		}
 		answer, spent, err := nodes[0].ask(ctx, &call, body, rest, len(nodes) > 1)
 		if answer.Failure != nil && ctx.Err() != nil {
+			c.noteFailedCall()
 			return reply{}, ctx.Err()
 		}
 		rest -= spent
@@ -79,12 +80,32 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 	if failure == nil {
 		failure = &Failure{Code: "circuit_open", Detail: "The limiter failed recently, so it was not asked."}
 	}
+	c.noteFailedCall()
 	return failed(failure), nil
+}
+
+func (c *Client) noteFailedCall() {
+	now := time.Now()
+	c.callFailed.Store(&now)
+}
+
+// retryAfterPause lets calls ask the nodes again after a second without calls, if all have failed.
+// Only calls start probes, so a process that was idle or frozen does not know whether a node is back.
+func (c *Client) retryAfterPause(now time.Time) {
+	if last := c.callFailed.Load(); last == nil || now.Sub(*last) < probeInterval {
+		return
+	}
+	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.breaker.isClosed() }) {
+		for _, node := range c.nodes {
+			node.breaker.halfOpen()
+		}
+	}
 }
 
 // healthyNodes lists the nodes to ask. Each call begins with another one.
 func (c *Client) healthyNodes(call *call) []*node {
 	now := time.Now()
+	c.retryAfterPause(now)
 	nodes := make([]*node, 0, len(c.nodes))
 	for _, node := range c.nodes {
 		if ask, probe := node.breaker.permit(now); ask {

@@ -4,9 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 )
+
+// A check with an id is sent again so often. A proxy that reloads can break the next connections, too.
+const maxRepeats = 3
 
 // A node is an address at which Weir answers.
 type node struct {
@@ -45,7 +49,7 @@ func (n *node) poolFor(call *call) *pool {
 
 // ask sends a call, which has the time rest. If another node can be asked, this one has half
 // of it. It keeps all of it once it has a call that waits for its turn or cannot be repeated.
-func (n *node) ask(ctx context.Context, call *call, body []byte, rest time.Duration, hasNext bool) (_ reply, spent time.Duration, _ error) {
+func (n *node) ask(ctx context.Context, call *call, body []byte, rest time.Duration, hasNext bool) (answer reply, spent time.Duration, err error) {
 	timeout := min(rest, n.deadline)
 	share, staysIfSent := timeout, call.hold > 0 || !call.repeatable
 	if hasNext {
@@ -54,22 +58,42 @@ func (n *node) ask(ctx context.Context, call *call, body []byte, rest time.Durat
 	if !staysIfSent {
 		timeout = share
 	}
-	e := &exchange{
-		call: call, body: body, timeoutMs: max(1, timeout.Milliseconds()),
-		posted: time.Now(), answersBefore: n.answers.Load(), done: make(chan struct{}),
+	checkID := ""
+	if n.shared.usesIDs.Load() && fitsStream(call, body) {
+		checkID = fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
 	}
-	if !fitsStream(e) || !n.streams.post(e) {
-		n.poolFor(call).post(e)
-	}
+	e := n.post(call, body, timeout, checkID)
 	spent = e.await(ctx, share)
+	mayBeCounted := false
+	for repeats := 0; checkID != "" && repeats < maxRepeats && spent < share && e.isBroken(); repeats++ {
+		mayBeCounted = mayBeCounted || e.reply.Failure.MayBeCounted
+		e = n.post(call, body, timeout-spent, checkID)
+		spent += e.await(ctx, share-spent)
+	}
 	if sent, _ := e.state(); staysIfSent && sent.link != nil && !e.isDone() {
 		spent += e.await(ctx, rest-spent)
 	}
-	if !e.isDone() {
-		return failed(n.giveUp(e, max(share, n.deadline/2), ctx.Err() != nil)), spent, nil
+	if e.isDone() {
+		n.record(e.reply.Failure)
+		answer, err = e.reply, e.err
+	} else {
+		answer = failed(n.giveUp(e, max(share, n.deadline/2), ctx.Err() != nil))
 	}
-	n.record(e.reply.Failure)
-	return e.reply, spent, e.err
+	if mayBeCounted && answer.Failure != nil {
+		answer.Failure.MayBeCounted = true
+	}
+	return answer, spent, err
+}
+
+func (n *node) post(call *call, body []byte, timeout time.Duration, checkID string) *exchange {
+	e := &exchange{
+		call: call, body: body, checkID: checkID, timeoutMs: max(1, timeout.Milliseconds()),
+		posted: time.Now(), answersBefore: n.answers.Load(), done: make(chan struct{}),
+	}
+	if !fitsStream(call, body) || !n.streams.post(e) {
+		n.poolFor(call).post(e)
+	}
+	return e
 }
 
 // giveUp returns the failure of an exchange that has not ended. The node is judged only if it had

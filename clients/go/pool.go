@@ -24,6 +24,8 @@ type pool struct {
 	size      int
 	// offered is when a response has last offered a stream.
 	offered atomic.Pointer[time.Time]
+	// usesIDs says whether the last answer to a check has asked for ids.
+	usesIDs atomic.Bool
 
 	mutex sync.Mutex
 	// The last one of idle is used first.
@@ -185,8 +187,11 @@ func (c *connection) write(e *exchange) {
 	wish := ""
 	if e.call.hold > 0 {
 		wish = "Weir-Wait: true\r\n"
-	} else if fitsStream(e) {
+	} else if fitsStream(e.call, e.body) {
 		wish = streamHeader + ": " + streamProtocol + "\r\n"
+	}
+	if e.checkID != "" {
+		wish += "Weir-Check-Id: " + e.checkID + "\r\n"
 	}
 	const request = "POST %s HTTP/1.1\r\n%s%sContent-Type: application/json\r\nContent-Length: %d\r\nWeir-Timeout-Ms: %d\r\n\r\n%s"
 	// After an error, the reader gets an early response or an error, too.
@@ -219,6 +224,9 @@ func (c *connection) read() error {
 	}
 	c.pool.mutex.Unlock()
 	if e != nil {
+		if e.call.path == checkPath && response.StatusCode == http.StatusOK {
+			c.pool.usesIDs.Store(response.Header.Get("Weir-Use-Ids") != "")
+		}
 		e.end(parseResponse(e.call, response.StatusCode, response.Header, text))
 	}
 	return err

@@ -147,6 +147,9 @@ func (s *stream) nextLine(line []byte, wasCrowded bool) (_ []byte, isCrowded boo
 		line = strconv.AppendInt(append(line, separator...), s.lastID, 10)
 		line = strconv.AppendInt(append(line, ','), e.timeoutMs, 10)
 		line, separator = append(append(line, ','), e.body...), "],["
+		if e.checkID != "" {
+			line = append(append(append(line, `,null,null,"`...), e.checkID...), '"')
+		}
 	}
 	clear(s.queued[:taken])
 	s.queued = s.queued[taken:]

@@ -29,8 +29,8 @@ const (
 // errRefused usually means that a proxy does not pass on the upgrade.
 var errRefused = errors.New("the server has no streams")
 
-func fitsStream(e *exchange) bool {
-	return e.call.path == checkPath && e.call.hold == 0 && len(e.body) <= maxStreamedBytes
+func fitsStream(call *call, body []byte) bool {
+	return call.path == checkPath && call.hold == 0 && len(body) <= maxStreamedBytes
 }
 
 // streams keeps one stream to a node while checks are frequent.

@@ -10,6 +10,10 @@ interface Link {
   fate?: Fate
 }
 
+function withForwardedFor(bytes: Buffer | string): string {
+  return `${bytes}`.replace(' HTTP/1.1\r\n', '$&X-Forwarded-For: 127.0.0.1\r\n')
+}
+
 /** Passes on bytes, like a NAT or a Service of Kubernetes. It ends with the running test. */
 export class TcpRelay {
   url = ''
@@ -21,6 +25,10 @@ export class TcpRelay {
   peak = 0
   /** Called for all bytes of a client. */
   onRequest: (() => void) | undefined
+  /** Whether it names the client in each request, like a proxy of HTTP. */
+  isProxy = false
+  /** The connection of the next request breaks: before the node gets it, or in place of the response. */
+  losesNext: 'request' | 'response' | undefined
   readonly #links = new Set<Link>()
   readonly #server = createServer({ noDelay: true }, (client) => this.#link(client))
 
@@ -58,7 +66,11 @@ export class TcpRelay {
     client
       .on('data', (bytes) => {
         this.onRequest?.()
-        if (link.fate === undefined) node.write(bytes)
+        const loses = this.losesNext
+        this.losesNext = undefined
+        if (loses === 'response') node.prependListener('data', () => client.destroy())
+        if (loses === 'request') client.destroy()
+        else if (link.fate === undefined) node.write(this.isProxy ? withForwardedFor(bytes) : bytes)
         else if (link.fate === 'a reset') client.resetAndDestroy()
       })
       .on('error', () => undefined)

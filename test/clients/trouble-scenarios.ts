@@ -98,7 +98,61 @@ scenario('keeps the pace of 1,500 calls that wait at once', async ({ player, nod
   expect(relay.peak).toBeLessThanOrEqual(512)
 })
 
+for (const lost of ['request', 'response'] as const) {
+  scenario(`counts a check once if a proxy loses its ${lost}`, async ({ player, node, key }) => {
+    const relay = await TcpRelay.start(node.url)
+    relay.isProxy = true
+    await player.create({ urls: [relay.url] })
+    for (let used = 1; used <= 42; used++) {
+      // The first loss meets a stream, if the client has one, and the second one a request.
+      if (used > 40) relay.losesNext = lost
+      expect(await player.check({ rule: 'hundred', key })).toMatchObject({ remaining: 100 - used })
+    }
+  })
+}
+
+scenario('gives the same answers after many checks', async ({ player, node, key }) => {
+  await player.create({ urls: [node.url] })
+  const answersOf = async (key: string) => {
+    const answers: Result[] = []
+    for (const rule of ['three', 'three', 'none', 'three', 'three', 'three']) {
+      answers.push(await player.check({ rule, key }))
+    }
+    answers.push(await player.check({ rule: 'hundred', key, usage: true }))
+    return answers.map(({ reason, remaining, used, error, headers = {} }) => {
+      return [
+        reason,
+        remaining,
+        used,
+        error,
+        Object.keys(headers).sort(),
+        headers.ratelimit?.split(';t=')[0],
+      ]
+    })
+  }
+  const first = await answersOf(key)
+  // By then, a client with streams uses one.
+  for (let call = 0; call < 40; call++) await player.check(checkOf(key))
+  expect(await answersOf(`${key}-later`)).toEqual(first)
+  expect(await player.reserve({ rule: 'hundred', key })).toMatchObject({ remaining: 98 })
+})
+
 // The program
+
+scenario(
+  'limits the first calls of a program that was frozen while the node came back',
+  async ({ player, node, key }) => {
+    const proxy = await RecordingProxy.start(node.url, { status: 502 })
+    await player.create({ urls: [proxy.url] })
+    await player.many(5, checkOf(key))
+    await expect.poll(() => player.check(checkOf(key))).toMatchObject(failedOpen('circuit_open'))
+    await player.whileBusy(() => {
+      proxy.behaviour = 'forward'
+      return delay(1_100)
+    })
+    expect(troubleOf(await player.many(8, checkOf(key)), 8)).toEqual([])
+  },
+)
 
 scenario('a new client loses no check while its program is busy', async ({ player, node, key }) => {
   for (const op of ['check', 'reserve'] as const) {

@@ -94,6 +94,7 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
       'src/base/options/assert-options.ts',
       'src/base/descriptor-values.ts',
       'src/base/terminal/printable.ts',
+      'src/protocols/http/stream/protocol.ts',
       'src/protocols/server/problem.ts',
       'src/rules/matching/request-facts.ts',
     ],

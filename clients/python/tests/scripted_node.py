@@ -60,9 +60,13 @@ class _Handler(StreamRequestHandler):
         self.server.connections += 1
         with suppress(ConnectionError):
             while line := self.rfile.readline():
-                length = int(parse_headers(self.rfile)["content-length"])
-                body = json.loads(self.rfile.read(length))
-                self.server.requests.append((line.split()[1].decode(), body))
+                if line.startswith(b"["):
+                    path, body = "line", json.loads(line)[0][2]
+                else:
+                    length = int(parse_headers(self.rfile).get("content-length", 0))
+                    path = line.split()[1].decode()
+                    body = json.loads(self.rfile.read(length) or "{}")
+                self.server.requests.append((path, body))
                 for part in self.server.respond(body):
                     if not part:
                         return

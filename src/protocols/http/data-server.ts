@@ -21,6 +21,7 @@ import { addCheckRoute } from './routes/check/check.ts'
 import { addForwardAuthRoutes, respondToMalformedPath } from './routes/check/forward-auth.ts'
 import { addGateRoute } from './routes/check/gate.ts'
 import { HeldRequests } from './routes/check/held-requests.ts'
+import { RecentChecks } from './routes/check/recent-checks.ts'
 import { addReservationRoutes } from './routes/check/reservations.ts'
 import { addUsageRoute } from './routes/check/usage.ts'
 import { addReportRoute } from './routes/control/adaptive-limits.ts'
@@ -67,9 +68,17 @@ export function buildDataServer(
     dependencies,
     (app) => {
       if (tracing !== undefined) traceRoutes(app, tracing)
-      const streams = new CheckStreams(app, { ...dependencies, headers, clientAddress, auth })
+      const recentChecks = new RecentChecks()
+      const streams = new CheckStreams(app, {
+        ...dependencies,
+        recentChecks,
+        headers,
+        clientAddress,
+        auth,
+      })
       const addGuarded = guardedScopes(app, auth)
       addGuarded('client', addCheckRoute, {
+        recentChecks,
         streams,
         status,
         checks,

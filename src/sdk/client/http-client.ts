@@ -447,6 +447,7 @@ export class HttpClient implements UsageClient {
         },
         reject: (error) => {
           this.#onEnd(held)
+          this.#router.onCallFailed()
           // A fallback throws for some mistakes of the caller, and this runs outside any promise.
           if (error instanceof LimiterFailure) resolve(Promise.resolve(error).then(call.fallback))
           else reject(error)

@@ -1,3 +1,4 @@
+import { CHECK_ID_HEADER } from '../../protocols/http/stream/protocol.ts'
 import { isObject } from '../client/answer.ts'
 import { afterPendingInput } from '../client/event-loop.ts'
 import { connectionFailure } from '../client/failure.ts'
@@ -154,7 +155,8 @@ export class FetchPool implements RequestPool {
     }
   }
 
-  #headersOf({ timeoutMs, priority, isHeld, traceparent }: HttpRequest): Record<string, string> {
+  #headersOf(request: HttpRequest): Record<string, string> {
+    const { timeoutMs, priority, isHeld, traceparent, checkId } = request
     const headers: Record<string, string> = {
       'content-type': 'application/json',
       'weir-timeout-ms': `${timeoutMs}`,
@@ -163,6 +165,7 @@ export class FetchPool implements RequestPool {
     if (priority !== undefined) headers[PRIORITY_HEADER] = priority
     if (isHeld) headers['weir-wait'] = 'true'
     if (traceparent !== undefined) headers.traceparent = traceparent
+    if (checkId !== undefined) headers[CHECK_ID_HEADER] = checkId
     return headers
   }
 }

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { buildDataServer } from '../../../src/protocols/http/data-server.ts'
 import { RateLimitHeaders } from '../../../src/protocols/http/rate-limit-headers.ts'
+import { RecentChecks } from '../../../src/protocols/http/routes/check/recent-checks.ts'
 import { CheckStream } from '../../../src/protocols/http/stream/check-stream.ts'
 import { Throttle } from '../../../src/protocols/redis/commands/throttle.ts'
 import {
@@ -38,7 +39,12 @@ export async function protocolClients(
     async stream(key) {
       const { socket, reply } = socketWith(`${JSON.stringify([[1, 2_000, { rule, key }]])}\n`)
       const headers = new RateLimitHeaders(status, 'draft-11')
-      new CheckStream(socket, { ...dependencies, headers, isShed: () => false })
+      new CheckStream(socket, {
+        ...dependencies,
+        headers,
+        recentChecks: new RecentChecks(),
+        isShed: () => false,
+      })
       return remainingIn(await reply)
     },
     async Redis(key) {

@@ -1,12 +1,10 @@
 """What a call returns or raises, and how a response becomes that."""
 
-import json
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from ._http import Response
+from ._http import Reply
 from ._usage import KeyUsage, LimitUsage, read_usage
 
 T = TypeVar("T")
@@ -94,18 +92,15 @@ class RequestError(Exception):
 
 
 def read_outcome(
-    response: Response, url: str, path: str, read: Reader[T]
+    response: Reply, url: str, path: str, read: Reader[T]
 ) -> T | Failure | RequestError:
-    try:
-        body = json.loads(response.body.decode())
-    except (ValueError, RecursionError):
-        body = None
-    if not isinstance(body, dict):
-        body = {}
+    body = response.body if isinstance(response.body, dict) else {}
     status = response.status
     if status == 200:
-        with suppress(LookupError, TypeError, ValueError):
+        try:
             return read(body, response.headers)
+        except (LookupError, TypeError, ValueError):
+            pass
     code, detail = body.get("code"), body.get("detail")
     is_problem = isinstance(code, str) and isinstance(detail, str)
     text = f"{url} answers with status {status}." + (f" {detail}" if is_problem else "")
@@ -138,19 +133,24 @@ def _rejects(problem: dict[str, Any], name: str) -> bool:
 def read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:
     if type(body["allowed"]) is not bool or type(body["reason"]) is not str:
         raise TypeError("The body is not a decision.")
-    return Answer(
-        allowed=body["allowed"],
-        reason=body["reason"],
-        retry_after_ms=body.get("retryAfterMs", 0),
-        limit=body.get("limit"),
-        remaining=body.get("remaining"),
-        reset_ms=body.get("resetMs"),
-        delay_ms=body.get("delayMs", 0),
-        permit=body.get("permit", False),
-        reservation=body.get("reservation"),
-        headers={name: text for name, text in headers.items() if name.startswith(_LIMIT_HEADERS)},
-        body=body,
-        used=body.get("used"),
-        usage=read_usage(body.get("usage")),
-        steps=[read_answer(step, {}) for step in body["steps"]] if "steps" in body else None,
+    # In the order of the fields, because keywords take twice as long.
+    answer = Answer(
+        body["allowed"],
+        body["reason"],
+        body.get("retryAfterMs", 0),
+        body.get("limit"),
+        body.get("remaining"),
+        body.get("resetMs"),
+        body.get("delayMs", 0),
+        body.get("permit", False),
+        body.get("reservation"),
+        {name: text for name, text in headers.items() if name.startswith(_LIMIT_HEADERS)},
+        None,
+        body,
     )
+    answer.used = body.get("used")
+    if "usage" in body:
+        answer.usage = read_usage(body["usage"])
+    if "steps" in body:
+        answer.steps = [read_answer(step, {}) for step in body["steps"]]
+    return answer

@@ -2,6 +2,7 @@
 
 import json
 import math
+import os
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass, replace
@@ -10,10 +11,11 @@ from typing import Any, Generic, TypeVar
 
 from ._answer import Failure, OwnTrouble, Reader, RequestError, read_outcome
 from ._connection import Connection
-from ._http import NotHttpError, Response
+from ._http import NotHttpError, Reply, Response
 from ._node import Node
 from ._places import Places, Ticket
 from ._process import shortage_of
+from ._stream import STREAM_PROTOCOL, STREAMED_BYTES_MAX, read_result
 from ._waiting import Steps
 
 T = TypeVar("T")
@@ -22,6 +24,7 @@ CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was n
 _PARTIAL_FAILURES = ("rule_not_loaded", "node_too_old")
 _QUEUE_DEADLINES_MAX = 10  # How long a call waits for a connection while other calls use them.
 _PLACE_DEADLINES_MAX = 4
+_REPEATS_MAX = 3  # For a check with an id. A proxy that reloads can break new connections, too.
 
 _encode: Callable[[object], str] = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 
@@ -53,10 +56,12 @@ class Attempt(Generic[T]):
         self._is_reused = False
         self._shortage: OSError | None = None
         self._generation = node.pool.generation
-        headers = f"Weir-Timeout-Ms: {math.ceil(share * 1000)}\r\n"
-        if request.hold:
-            headers += "Weir-Wait: true\r\n"
-        self._bytes = node.pool.request(request.path, headers, _encode(request.body))
+        self._body = _encode(request.body)
+        is_check = request.path == "/v1/check" and not request.hold
+        self._check_id = os.urandom(16).hex() if is_check and node.pool.uses_ids else None
+        # A proxy that reloads cuts streams, but completes requests.
+        is_direct = is_check and not self._check_id
+        self._fits_stream = is_direct and len(self._body) <= STREAMED_BYTES_MAX
         self.steps = self._run()
 
     def silence(self) -> Failure:
@@ -89,11 +94,15 @@ class Attempt(Generic[T]):
     def _run(self) -> Steps[T | Failure]:
         if self._request.hold:
             return (yield from self._ask())
-        with self._join(self.node.pool.places) as ticket:
-            return (yield from self._wait_for(ticket)) or (yield from self._ask())
+        ticket = self._join(self.node.pool.places)
+        try:
+            failure = None if ticket.has_place else (yield from self._wait_for(ticket))
+            return failure or (yield from self._ask())
+        finally:
+            ticket.close()
 
-    def _join(self, places: Places) -> closing[Ticket]:
-        return closing(places.join(_PLACE_DEADLINES_MAX * self._request.deadline))
+    def _join(self, places: Places) -> Ticket:
+        return places.join(_PLACE_DEADLINES_MAX * self._request.deadline)
 
     def _wait_for(self, ticket: Ticket) -> Steps[Failure | None]:
         if ticket.has_place:
@@ -109,9 +118,10 @@ class Attempt(Generic[T]):
     def _ask(self) -> Steps[T | Failure]:
         pool = self.node.pool
         queued = self.waited
+        repeats = _REPEATS_MAX if self._check_id else 0
         while True:
             try:
-                connection = yield from self._get_connection()
+                connection = self._take() or (yield from self._connect())
                 if isinstance(connection, Failure):
                     return replace(connection, may_be_counted=self.is_sent)
                 return self._judge((yield from self._exchange(connection)))
@@ -124,9 +134,14 @@ class Attempt(Generic[T]):
             may_repeat = self._request.is_repeatable or not self.is_sent
             if shortage:
                 self._shortage, self.is_waiting = shortage, True
+                if not self._fits_stream:
+                    pool.pause_streams()
                 if not may_repeat or not self._may_wait_for_files(queued):
                     return self._own_trouble()
                 yield None
+                continue
+            if repeats and not self._is_reused:
+                repeats -= 1
                 continue
             self._suspect_connection()
             is_early = not self._request.hold or monotonic() < self.started_at + self.share
@@ -140,30 +155,36 @@ class Attempt(Generic[T]):
         is_shared = monotonic() < self.node.pool.kept_at + self._request.deadline
         return is_shared or self.waited - queued < self.share
 
-    def _get_connection(self) -> Steps[Connection | Failure]:
+    def _connect(self) -> Steps[Connection | Failure]:
         pool = self.node.pool
-        if connection := self._take():
-            return connection
         if pool.handshakes is None:
             return (yield from pool.connect())
-        with self._join(pool.handshakes) as ticket:
+        with closing(self._join(pool.handshakes)) as ticket:
             failure = yield from self._wait_for(ticket)
             return failure or self._take() or (yield from pool.connect())
 
     def _take(self) -> Connection | None:
-        connection = self.node.pool.take()
+        connection = self.node.pool.take(self._fits_stream)
         self.is_waiting = False
         self._is_reused = connection is not None
         self._generation = self.node.pool.generation
         return connection
 
-    def _exchange(self, connection: Connection) -> Steps[Response]:
+    def _exchange(self, connection: Connection) -> Steps[Reply]:
         pool = self.node.pool
         try:
-            yield from connection.send(self._bytes)
+            if self._fits_stream and not connection.is_stream:
+                yield from pool.upgrade_if_due(connection)
+            yield from connection.send(self._message(connection.is_stream))
             self.is_sent = True
-            response = Response()
-            yield from response.read(connection)
+            if connection.is_stream:
+                response = yield from read_result(connection)
+            else:
+                response = yield from Response().read(connection)
+                response.keeps_connection &= response.status != 101
+                connection.offers += response.headers.get("weir-stream") == STREAM_PROTOCOL
+                if response.status == 200 and self._request.path == "/v1/check":
+                    pool.uses_ids = "weir-use-ids" in response.headers
         except BaseException:
             connection.close()
             raise
@@ -173,7 +194,20 @@ class Attempt(Generic[T]):
             connection.close()
         return response
 
-    def _judge(self, response: Response) -> T | Failure:
+    def _message(self, is_line: bool) -> bytes:
+        timeout_ms = math.ceil(self.share * 1000)
+        if is_line:
+            return f"[[1,{timeout_ms},{self._body}]]\n".encode()
+        headers = f"Weir-Timeout-Ms: {timeout_ms}\r\n"
+        if self._request.hold:
+            headers += "Weir-Wait: true\r\n"
+        elif self._check_id:
+            headers += f"Weir-Check-Id: {self._check_id}\r\n"
+        elif self._fits_stream:
+            headers += f"Weir-Stream: {STREAM_PROTOCOL}\r\n"
+        return self.node.pool.request(self._request.path, headers, self._body)
+
+    def _judge(self, response: Reply) -> T | Failure:
         outcome = read_outcome(response, self.node.pool.url, self._request.path, self._request.read)
         # A node that lacks one rule, or a newer field, still answers other checks.
         if isinstance(outcome, Failure) and outcome.code not in _PARTIAL_FAILURES:

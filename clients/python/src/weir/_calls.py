@@ -7,6 +7,7 @@ import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import date
+from functools import partial
 from time import monotonic
 from typing import Any, Literal
 
@@ -226,28 +227,28 @@ class Calls:
     def _next_nodes(self) -> list[Node]:
         """Each call begins with another node."""
         first = next(self._calls) % len(self._nodes)
-        return self._nodes[first:] + self._nodes[:first]
+        return self._nodes[first:] + self._nodes[:first] if first else self._nodes
 
     def _decide(self, path: str, body: dict[str, Any], wait_ms: int | None = None) -> Call[Answer]:
         """A check or a reservation. With `wait_ms`, it waits for its turn."""
-
-        def ask(hold_ms: int | None) -> Call[Answer | Failure]:
-            hold = max(0, (hold_ms or 0) / 1000)
-            sent = body | _fields(maxWaitMs=hold_ms)
-            is_repeatable = hold > 0 or path == "/v1/check"
-            request = Request(path, sent, read_answer, self._deadline, is_repeatable, hold)
-            return post(self._next_nodes(), request)
-
         if wait_ms is None:
-            outcome = yield from ask(None)
+            outcome = yield from self._ask(path, body, None)
         else:
             keys = tuple((str(step["rule"]), step["key"]) for step in body.get("all", [body]))
-            outcome = yield from self._turns.wait(ask, keys, wait_ms)
+            outcome = yield from self._turns.wait(partial(self._ask, path, body), keys, wait_ms)
         if isinstance(outcome, Failure):
             self._log.note_failure(outcome)
             return self._fallback(outcome)
         self._log.note_decision()
         return outcome
+
+    def _ask(self, path: str, body: dict[str, Any], hold_ms: int | None) -> Call[Answer | Failure]:
+        hold = 0.0
+        if hold_ms is not None:
+            hold, body = max(0, hold_ms / 1000), body | {"maxWaitMs": hold_ms}
+        is_repeatable = hold > 0 or path == "/v1/check"
+        request = Request(path, body, read_answer, self._deadline, is_repeatable, hold)
+        return post(self._next_nodes(), request)
 
     def _adjust(self, path: str, body: dict[str, Any], *, is_repeatable: bool) -> Call[Answer]:
         request = Request(path, body, read_answer, self._deadline, is_repeatable)
@@ -271,8 +272,17 @@ def _body(
     usage: bool = False,
     **more: int | None,
 ) -> dict[str, Any]:
-    subject = _subject(descriptors, limits)
-    return {"rule": rule, "key": fit_key(key)} | _fields(usage, cost=cost, **subject, **more)
+    body: dict[str, Any] = {"rule": rule, "key": fit_key(key)}
+    if cost is not None:
+        body["cost"] = cost
+    if descriptors is not None or limits is not None:
+        body |= _subject(descriptors, limits)
+    for name, value in more.items():
+        if value is not None:
+            body[name] = value
+    if usage:
+        body["usage"] = True
+    return body
 
 
 def _steps_body(steps: Iterable[Step], usage: bool, **more: int | None) -> dict[str, Any]:

@@ -17,20 +17,25 @@ _READ_BYTES = 65536
 class Connection:
     def __init__(self, family: int, generation: int) -> None:
         self.generation = generation
+        self.offers = 0
+        """How many of its responses have offered a stream."""
+        self.is_stream = False
+        self.templates: dict[int, Any] = {}
+        """The answers to which later ones of the stream refer."""
         self._pid = os.getpid()
         # Not from `random`, whose sequence belongs to the program.
         jitter = (_AGE_SECONDS_MAX - _AGE_SECONDS_MIN) * os.urandom(1)[0] / 256
-        self._expires_at = monotonic() + _AGE_SECONDS_MIN + jitter
+        self.expires_at = monotonic() + _AGE_SECONDS_MIN + jitter
         self._tls: ssl.SSLObject | None = None
         self._socket = socket.socket(family)
 
-    @property
-    def is_expired(self) -> bool:
-        """After a fork, the parent reads from the same socket. Closing our copy is harmless."""
-        return self._pid != os.getpid() or monotonic() >= self._expires_at
+    def is_usable(self) -> bool:
+        """Whether an idle connection is young, and the other side has neither closed nor written.
 
-    def is_open(self) -> bool:
-        """Whether the other side has neither closed an idle connection nor sent anything."""
+        After a fork, the parent reads from the same socket. Closing our copy is harmless.
+        """
+        if self._pid != os.getpid() or monotonic() >= self.expires_at:
+            return False
         try:
             self._read()
         except OSError as error:

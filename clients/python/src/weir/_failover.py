@@ -77,17 +77,26 @@ class _Attempts(Generic[T]):
 
 
 def post(nodes: list[Node], request: Request[T]) -> Call[T | Failure]:
+    if nodes[0].is_failing and all(node.is_failing for node in nodes):
+        for node in nodes:
+            node.retry_after_pause()
     attempts = _Attempts(request)
-    with closing(attempts):
-        try:
-            return (yield from _ask_in_order(nodes, request, attempts))
-        except GeneratorExit:
-            # The caller gives up, which says nothing about the node. A probe finds out.
-            for attempt in attempts.pending:
-                if not attempt.is_waiting and attempt.node.answered_at < attempt.started_at:
-                    attempt.node.abandoned_at = monotonic()
-                    _start_probe(attempt.node, request, attempt.share)
-            raise
+    outcome: T | Failure = CIRCUIT_OPEN
+    try:
+        outcome = yield from _ask_in_order(nodes, request, attempts)
+        return outcome
+    except GeneratorExit:
+        # The caller gives up, which says nothing about the node. A probe finds out.
+        for attempt in attempts.pending:
+            if not attempt.is_waiting and attempt.node.answered_at < attempt.started_at:
+                attempt.node.abandoned_at = monotonic()
+                _start_probe(attempt.node, request, attempt.share)
+        raise
+    finally:
+        attempts.close()
+        if isinstance(outcome, Failure):
+            for node in nodes:
+                node.call_failed_at = monotonic()
 
 
 def _ask_in_order(
@@ -106,7 +115,8 @@ def _ask_in_order(
         now = attempts.now
         if now >= end or not _admit(node, nodes, request):
             continue
-        has_next = any(_may_admit(other, nodes) for other in nodes[index + 1 :])
+        rest = nodes[index + 1 :]
+        has_next = rest and any(_may_admit(other, nodes) for other in rest)
         share = min(end - now, deadline) / (2 if has_next else 1)
         if hold and now:
             body = {**request.body, "maxWaitMs": max(0, int((hold - now) * 1000))}

@@ -18,6 +18,8 @@ class Node:
         self.answered_at = -math.inf
         self.abandoned_at = -math.inf
         """When a caller last gave up while the node was silent."""
+        self.call_failed_at = -math.inf
+        """When a call of its client has last ended without an answer."""
         self._failures = 0
         self._next_trial = 0.0
         self._next_probe = 0.0
@@ -38,7 +40,15 @@ class Node:
         return self.available_at if is_recent else math.inf
 
     def is_healthy(self) -> bool:
-        return not self.is_failing and monotonic() >= self._paused_until
+        return self._failures < _BREAKER_FAILURES and monotonic() >= self._paused_until
+
+    def retry_after_pause(self) -> None:
+        """After a second without calls, it takes calls until the next failure.
+
+        Only calls ask a node, so a process that was idle or frozen does not know if it is back.
+        """
+        if monotonic() >= self.call_failed_at + _BREAKER_SECONDS:
+            self._failures = _BREAKER_FAILURES - 1
 
     def admit_trial(self) -> bool:
         """A failing node gets one request a second."""

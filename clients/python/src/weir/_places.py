@@ -44,9 +44,13 @@ class Places:
             self._reset()  # The calls of the parent do not run after a fork.
         ticket = Ticket(self, group, seconds)
         with self._lock:
-            members = self._groups.setdefault(group, _Group())
-            members.queue[ticket] = None
-            self._admit(members)
+            members = self._groups.get(group) or self._groups.setdefault(group, _Group())
+            if members.queue or len(members.holders) >= self.size:
+                members.queue[ticket] = None
+                self._admit(members)
+            else:
+                members.holders[ticket] = monotonic() + seconds
+                ticket.has_place = True
         return ticket
 
     def leave(self, ticket: Ticket) -> None:
@@ -55,9 +59,11 @@ class Places:
         with self._lock:
             if members := self._groups.get(ticket.group):
                 members.holders.pop(ticket, None)
-                members.queue.pop(ticket, None)
-                self._admit(members)
-                if not members.holders:
+                if members.queue:
+                    members.queue.pop(ticket, None)
+                    self._admit(members)
+                # The default group stays, because the next call needs it again.
+                if not members.holders and ticket.group is not None:
                     self._groups.pop(ticket.group, None)
 
     def _admit(self, members: _Group) -> None:

@@ -10,12 +10,16 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ._connection import Connection
+from ._http import Response
 from ._places import Places
 from ._process import shortage_of
 from ._resolver import Resolver
+from ._stream import STREAM_PROTOCOL
 from ._waiting import Steps
 
 _HANDSHAKES_MAX = 8  # A burst of them overloads a node.
+_OFFERS_MIN = 32  # A connection becomes a stream after so many checks, which costs one request.
+_REFUSAL_SECONDS = 60
 
 
 class Pool:
@@ -29,7 +33,11 @@ class Pool:
         self.generation = 0
         """Connections of an earlier one take no more calls."""
         self.kept_at = -math.inf
+        self.uses_ids = False
+        """Whether the last response to a check has asked for ids, as it does behind a proxy."""
         self._idle: deque[Connection] = deque()
+        self._idle_streams: deque[Connection] = deque()
+        self._upgrades_from = -math.inf
         self._tls: ssl.SSLContext | None = None
         self._path: str | None = None
         parts = urlsplit(url)
@@ -55,31 +63,48 @@ class Pool:
         head = f"POST {path} HTTP/1.1\r\n{self._headers}{headers}Content-Length: {len(body)}"
         return f"{head}\r\n\r\n{body}".encode()
 
-    def take(self) -> Connection | None:
-        """Returns the kept connection that was used last."""
-        with suppress(IndexError):
-            while self._idle[0].is_expired:
-                self._idle.popleft().close()
-            while True:
-                connection = self._idle.pop()
-                if self._is_current(connection) and connection.is_open():
-                    return connection
-                connection.close()
-        return None
+    def take(self, fits_stream: bool) -> Connection | None:
+        """Returns the kept connection that was used last, if possible a stream."""
+        now = monotonic()
+        try:
+            for idle in self._idle, self._idle_streams:
+                while idle and idle[0].expires_at <= now:
+                    idle.popleft().close()
+        except IndexError:
+            pass  # Another thread has taken it.
+        return (fits_stream and self._take_from(self._idle_streams)) or self._take_from(self._idle)
 
     def keep(self, connection: Connection) -> None:
         self.kept_at = monotonic()
-        if self._is_current(connection) and len(self._idle) < self.places.size:
-            self._idle.append(connection)
-        else:
+        idle = self._idle_streams if connection.is_stream else self._idle
+        if connection.generation != self.generation or len(idle) >= self.places.size:
             connection.close()
+        else:
+            idle.append(connection)
 
     def drop_connections(self) -> None:
         """Closes the idle ones at once, and each busy one when its request ends."""
         self.generation += 1
-        with suppress(IndexError):
-            while True:
-                self._idle.pop().close()
+        _close_all(self._idle)
+        _close_all(self._idle_streams)
+
+    def pause_streams(self) -> None:
+        """Frees their files for connections that all calls can share."""
+        self._upgrades_from = monotonic() + _REFUSAL_SECONDS
+        _close_all(self._idle_streams)
+
+    def upgrade_if_due(self, connection: Connection) -> Steps[None]:
+        """Turns a busy connection into a stream. After a refusal it takes requests as before."""
+        if connection.offers < _OFFERS_MIN or monotonic() < self._upgrades_from:
+            return
+        self._upgrades_from = monotonic() + _REFUSAL_SECONDS
+        fields = f"{self._headers}Connection: Upgrade\r\nUpgrade: {STREAM_PROTOCOL}\r\n"
+        yield from connection.send(f"GET /v1/stream HTTP/1.1\r\n{fields}\r\n".encode())
+        reply = yield from Response().read(connection)
+        if not reply.keeps_connection:
+            raise ConnectionError("closed after the request for a stream")
+        if reply.status == 101:
+            connection.is_stream, self._upgrades_from = True, -math.inf
 
     def connect(self) -> Steps[Connection]:
         if self._path is not None:
@@ -93,8 +118,15 @@ class Pool:
         # A machine without IPv6 reports a lack of ports for such an address.
         raise min(errors, key=lambda error: shortage_of(error) is not None)
 
-    def _is_current(self, connection: Connection) -> bool:
-        return connection.generation == self.generation and not connection.is_expired
+    def _take_from(self, idle: deque[Connection]) -> Connection | None:
+        while True:
+            try:
+                connection = idle.pop()
+            except IndexError:
+                return None
+            if connection.generation == self.generation and connection.is_usable():
+                return connection
+            connection.close()
 
     def _open(self, family: int, address: Any) -> Steps[Connection]:
         connection = Connection(family, self.generation)
@@ -106,3 +138,9 @@ class Pool:
             connection.close()
             raise
         return connection
+
+
+def _close_all(idle: deque[Connection]) -> None:
+    with suppress(IndexError):
+        while True:
+            idle.pop().close()

@@ -9,7 +9,6 @@ import importlib
 import select
 import threading
 from collections.abc import Generator
-from contextlib import closing
 from time import monotonic
 from typing import TypeVar
 
@@ -31,7 +30,7 @@ def sleep(seconds: float) -> Call[None]:
 
 
 def run_blocking(call: Call[T]) -> T:
-    with closing(call):
+    try:
         while True:
             try:
                 awaited, seconds = next(call)
@@ -39,11 +38,13 @@ def run_blocking(call: Call[T]) -> T:
                 result: T = stop.value
                 return result
             _block(awaited, seconds)
+    finally:
+        call.close()
 
 
 async def run_in_loop(call: Call[T]) -> T:
     # After a cancellation this closes the connection, which frees a place in the queue of a node.
-    with closing(call):
+    try:
         while True:
             try:
                 awaited, seconds = next(call)
@@ -51,6 +52,8 @@ async def run_in_loop(call: Call[T]) -> T:
                 result: T = stop.value
                 return result
             await _until_ready(awaited, seconds)
+    finally:
+        call.close()
 
 
 def _block(awaited: list[Interest] | Ticket, seconds: float) -> None:

@@ -12,6 +12,7 @@ export type ReceivedCheck = [
   body?: unknown,
   priority?: unknown,
   traceparent?: unknown,
+  checkId?: unknown,
 ]
 
 /** The id of a problem that concerns the whole stream. */

@@ -21,6 +21,7 @@ import type { RateLimitHeaders } from '../rate-limit-headers.ts'
 import { rejectionHeaders } from '../routes/answers/send-result.ts'
 import { toCheckInput, withSteps } from '../routes/check/check-input.ts'
 import { type AnyCheck, type SingleCheck, TIMEOUT_MS_MAX } from '../routes/check/check-schema.ts'
+import type { RecentChecks } from '../routes/check/recent-checks.ts'
 import { LARGE_BODY, NO_ID, parseLine, type ReceivedCheck, withoutWithdrawn } from './check-line.ts'
 import { CLOSING, LineReader } from './protocol.ts'
 import { ResultWriter } from './result-writer.ts'
@@ -39,6 +40,7 @@ const END_TIMEOUT_MS = 250
 
 export interface CheckStreamDependencies {
   readonly checks: Pick<Checks, 'check' | 'atOnce'>
+  readonly recentChecks: RecentChecks
   readonly headers: RateLimitHeaders
   readonly onInternalError: InternalErrorListener
   /** Whether the node is too busy for a check of this stream. */
@@ -121,7 +123,7 @@ export class CheckStream {
     if (this.#lingerTimer === undefined || this.#pending >= STREAM_PENDING_MAX) this.#flush()
   }
 
-  #start([id, timeoutMs, body, priorityText, traceparent]: ReceivedCheck): void {
+  #start([id, timeoutMs, body, priorityText, traceparent, checkId]: ReceivedCheck): void {
     const { checks, isShed } = this.#dependencies
     const priority = typeof priorityText === 'string' ? parsePriority(priorityText) : undefined
     if (this.#phase === 'closed') {
@@ -145,12 +147,18 @@ export class CheckStream {
         traceparent: typeof traceparent === 'string' ? traceparent : undefined,
         priority,
       }
-      const result = checks.check(toCheckInput(check, context))
+      const input = toCheckInput(check, context)
+      const result = checkId === undefined ? checks.check(input) : this.#checkOnce(checkId, input)
       if (result instanceof Promise) this.#await(id, check, result)
       else this.#add(id, check, result)
     } catch (defect) {
       this.#fail(id, defect)
     }
+  }
+
+  #checkOnce(checkId: unknown, input: Parameters<Checks['check']>[0]) {
+    const { checks, recentChecks } = this.#dependencies
+    return recentChecks.once(checkId, () => checks.check(input))
   }
 
   #await(id: number, check: SingleCheck, result: Promise<RuleCheckResult>): void {

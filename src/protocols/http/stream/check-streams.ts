@@ -95,6 +95,7 @@ export class CheckStreams {
     const tenant = shedding.tenants?.identify(new RequestHead(request, clientAddress))
     const stream = new CheckStream(socket, {
       checks,
+      recentChecks: this.#dependencies.recentChecks,
       headers,
       onInternalError,
       isShed: (priority) =>

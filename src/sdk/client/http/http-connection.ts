@@ -1,5 +1,9 @@
 import type { Socket } from 'node:net'
-import { STREAM_HEADER, STREAM_PROTOCOL } from '../../../protocols/http/stream/protocol.ts'
+import {
+  CHECK_ID_HEADER,
+  STREAM_HEADER,
+  STREAM_PROTOCOL,
+} from '../../../protocols/http/stream/protocol.ts'
 import { QUIET_MS_MAX, Timeout } from '../event-loop.ts'
 import { PRIORITY_HEADER } from '../priority.ts'
 import type { Connector, Lifetime } from './connector.ts'
@@ -66,7 +70,9 @@ export class HttpConnection {
     return nowMs - this.#heardMs > QUIET_MS_MAX
   }
 
-  send({ path, body, timeoutMs, priority, isHeld, traceparent, fitsStream }: HttpRequest): void {
+  send(request: HttpRequest): void {
+    const { path, body, timeoutMs, priority, isHeld, traceparent, fitsStream, checkId } = request
+    const idLine = checkId === undefined ? '' : `${CHECK_ID_HEADER}: ${checkId}\r\n`
     const traceLine = traceparent === undefined ? '' : `traceparent: ${traceparent}\r\n`
     const streamLine = fitsStream ? `${STREAM_HEADER}: ${STREAM_PROTOCOL}\r\n` : ''
     const priorityLine = priority === undefined ? '' : `${PRIORITY_HEADER}: ${priority}\r\n`
@@ -74,7 +80,7 @@ export class HttpConnection {
     this.#parser = new ResponseParser()
     this.#requests += 1
     this.#socket.write(
-      `POST ${path} HTTP/1.1\r\n${this.#connector.headerLines}content-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}${waitLine}${traceLine}${streamLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+      `POST ${path} HTTP/1.1\r\n${this.#connector.headerLines}content-type: application/json\r\nweir-timeout-ms: ${timeoutMs}\r\n${priorityLine}${waitLine}${traceLine}${streamLine}${idLine}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     )
   }
 

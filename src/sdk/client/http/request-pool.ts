@@ -19,6 +19,8 @@ export interface HttpRequest {
   readonly traceparent?: string | undefined
   /** Whether a stream could carry it. Then the node is asked to offer one. */
   readonly fitsStream?: boolean | undefined
+  /** Present if the node has asked for ids. It needs no escapes. */
+  readonly checkId?: string | undefined
 }
 
 /** A request that has not ended. */

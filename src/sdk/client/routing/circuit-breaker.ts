@@ -38,10 +38,15 @@ export class LimiterCircuit {
 
   requestPermission(nowMs: number, priority: Priority = 'normal'): CircuitPermission {
     if (nowMs < this.#retryAfterUntilMs[priority]) return 'reject'
-    if (!this.#isOpen) return 'allow'
+    if (!this.isOpen) return 'allow'
     if (nowMs < this.#nextProbeMs) return 'reject'
     this.#nextProbeMs = nowMs + CIRCUIT_PROBE_MS
     return 'probe'
+  }
+
+  /** Allows requests until the next failure. */
+  halfOpen(): void {
+    this.#failures = CIRCUIT_FAILURES - 1
   }
 
   onSuccess(): void {
@@ -50,9 +55,9 @@ export class LimiterCircuit {
 
   /** `retryAfterMs`: the pause that the limiter asked for. */
   onFailure(nowMs: number, retryAfterMs = 0): void {
-    const wasOpen = this.#isOpen
+    const wasOpen = this.isOpen
     this.#failures += 1
-    if (this.#isOpen && !wasOpen) this.#nextProbeMs = nowMs + CIRCUIT_PROBE_MS
+    if (this.isOpen && !wasOpen) this.#nextProbeMs = nowMs + CIRCUIT_PROBE_MS
     if (retryAfterMs > 0) this.#pause('high', nowMs + retryAfterMs)
   }
 
@@ -76,13 +81,13 @@ export class LimiterCircuit {
 
   /** Milliseconds until the next normal request or probe. 0 if a request would be sent now. */
   retryInMs(nowMs: number): number {
-    const untilMs = this.#isOpen
+    const untilMs = this.isOpen
       ? Math.max(this.#retryAfterUntilMs.normal, this.#nextProbeMs)
       : this.#retryAfterUntilMs.normal
     return Math.max(0, untilMs - nowMs)
   }
 
-  get #isOpen(): boolean {
+  get isOpen(): boolean {
     return this.#failures >= CIRCUIT_FAILURES
   }
 }

@@ -1,3 +1,4 @@
+import { USE_IDS_HEADER } from '../../../protocols/http/stream/protocol.ts'
 import { Timeout } from '../event-loop.ts'
 import { LimiterFailure } from '../failure.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
@@ -94,6 +95,9 @@ const NO_ATTEMPTS: readonly Attempt[] = []
 /** A timer can fire this much too early. */
 const TIMER_PRECISION_MS = 1
 
+/** How often a check with an id is sent again. A proxy that reloads can break the next connections, too. */
+const REPEATS_MAX = 3
+
 class Failover<Result> {
   readonly #request: NodeRequest<Result>
   readonly #candidates: Candidates
@@ -107,6 +111,7 @@ class Failover<Result> {
   #latest: Upstream | undefined
   #timer: Timeout | undefined
   #queuedMs = 0
+  #repeats = 0
   #isFirstNode = true
   /** The error of a node that may be too old for the request. */
   #tooOld: WeirRequestError | undefined
@@ -145,16 +150,25 @@ class Failover<Result> {
       else this.#startTimer(1)
       return
     }
-    const { path, body, hold, newField, fitsStream, isRepeatable } = this.#request
+    const { body, hold, fitsStream } = this.#request
     const isHeld = hold !== undefined
     const timerMs = this.#startTimer(isHeld || this.#candidates.isEmpty ? 1 : 0.5)
     const timeoutMs = Math.min(timerMs, this.#deadlineMs)
-    const request = {
+    const text = isHeld && !this.#isFirstNode ? hold.bodyFor(timerMs - timeoutMs) : body
+    this.#isFirstNode = false
+    const checkId = fitsStream && upstream.usesIds ? crypto.randomUUID() : undefined
+    this.#post(upstream, text, timeoutMs, checkId)
+  }
+
+  #post(upstream: Upstream, body: string, timeoutMs: number, checkId: string | undefined): void {
+    const { path, hold, newField, fitsStream, isRepeatable } = this.#request
+    const request: Attempt = {
       path,
-      body: isHeld && !this.#isFirstNode ? hold.bodyFor(timerMs - timeoutMs) : body,
+      body,
+      checkId,
       timeoutMs,
       priority: this.#priority,
-      isHeld,
+      isHeld: hold !== undefined,
       isRepeatable,
       newField,
       fitsStream,
@@ -165,9 +179,8 @@ class Failover<Result> {
       streamId: undefined,
       hasQueued: false,
       upstream,
-      onEnd: (outcome: Outcome) => this.#onEnd(upstream, outcome),
+      onEnd: (outcome: Outcome) => this.#onEnd(request, outcome),
     }
-    this.#isFirstNode = false
     this.#pending = this.#pending.length === 0 ? [request] : [...this.#pending, request]
     this.#poolOf(upstream).post(request)
   }
@@ -177,11 +190,21 @@ class Failover<Result> {
     return this.#request.hold === undefined ? pools.httpPool : pools.heldPool
   }
 
-  #onEnd(upstream: Upstream, outcome: Outcome): void {
+  #onEnd({ upstream, body, timeoutMs, checkId }: Attempt, outcome: Outcome): void {
     this.#pending =
       this.#pending.length === 1
         ? NO_ATTEMPTS
         : this.#pending.filter((one) => one.upstream !== upstream)
+    if (outcome instanceof Error) {
+      const isBroken = outcome instanceof LimiterFailure && outcome.code === 'unreachable'
+      if (isBroken && checkId !== undefined && this.#repeats++ < REPEATS_MAX) {
+        if (outcome.mayBeCounted) this.#uncertain = outcome
+        this.#post(upstream, body, timeoutMs, checkId)
+        return
+      }
+    } else if (outcome.headers !== undefined && this.#request.fitsStream) {
+      upstream.usesIds = USE_IDS_HEADER in outcome.headers
+    }
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
     upstream.recordResult(result)
     if (result instanceof LimiterFailure && result.mayBeCounted) this.#uncertain = result

@@ -1,5 +1,6 @@
 import type { Decided } from '../answer.ts'
 import type { Priority } from '../priority.ts'
+import { CIRCUIT_PROBE_MS } from './circuit-breaker.ts'
 import type { Candidates } from './failover.ts'
 import type { Upstream } from './upstream.ts'
 
@@ -20,6 +21,7 @@ export class Router {
   /** The name that each address gave last. */
   readonly #names: string[]
   #turn = 0
+  #callFailedMs = Number.NEGATIVE_INFINITY
 
   constructor(upstreams: readonly Upstream[], learnsOwners: boolean) {
     this.#upstreams = upstreams
@@ -38,9 +40,25 @@ export class Router {
     priority: Priority | undefined,
     onProbe: OnProbe,
   ): Candidates {
+    this.#retryAfterPause()
     const owner = slot === undefined ? -1 : (this.#owners?.get(slot) ?? -1)
     const first = owner < 0 ? this.#turn++ : owner
     return new HealthyUpstreams(this.#upstreams, first, priority, onProbe)
+  }
+
+  /** No node has answered a call. */
+  onCallFailed(): void {
+    this.#callFailedMs = performance.now()
+  }
+
+  /**
+   * If all nodes have failed, calls ask them again after a second without calls. Only calls start probes, so
+   * a program that was idle or frozen does not know whether a node is back.
+   */
+  #retryAfterPause(): void {
+    for (const { circuitBreaker } of this.#upstreams) if (!circuitBreaker.isOpen) return
+    if (performance.now() - this.#callFailedMs < CIRCUIT_PROBE_MS) return
+    for (const { circuitBreaker } of this.#upstreams) circuitBreaker.halfOpen()
   }
 
   learn(slot: number | undefined, upstream: Upstream, { owner, node, decidedBy }: Decided): void {

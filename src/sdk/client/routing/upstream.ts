@@ -15,6 +15,8 @@ export interface Pools {
 export class Upstream {
   readonly pools: Pools
   readonly circuitBreaker = new LimiterCircuit()
+  /** Whether the last response to a single check has asked for ids. */
+  usesIds = false
 
   constructor(pools: Pools) {
     this.pools = pools

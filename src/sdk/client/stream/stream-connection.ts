@@ -275,8 +275,11 @@ export class StreamConnection {
   }
 }
 
-/** The optional fields of a `StreamedCheck`. Both are validated, and need no escapes. */
-function contextOf({ priority, traceparent }: PendingRequest): string {
+/** The optional fields of a `StreamedCheck`. They are validated, and need no escapes. */
+function contextOf({ priority, traceparent, checkId }: PendingRequest): string {
+  if (checkId !== undefined) {
+    return `,"${priority ?? 'normal'}",${JSON.stringify(traceparent ?? null)},"${checkId}"`
+  }
   if (traceparent !== undefined) return `,"${priority ?? 'normal'}","${traceparent}"`
   return priority === undefined ? '' : `,"${priority}"`
 }

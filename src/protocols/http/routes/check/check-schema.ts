@@ -19,7 +19,7 @@ import {
 import type { LimitUsage } from '../../../../rules/evaluation/usage.ts'
 import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
 import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
-import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
+import { CHECK_ID_HEADER, STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
 import { NoVerdictBody, optionalText, strictObject } from '../shared-schemas.ts'
 
 /**
@@ -195,6 +195,8 @@ export const TIMEOUT_MS_MAX = 999_999
 /** The header that asks the node to hold a check until its turn. Nodes of 0.3.0 ignore it. */
 export const WAIT_HEADER = 'weir-wait'
 
+export const CHECK_ID_LENGTH_MAX = 64
+
 export const CheckHeaders = Type.Object({
   [TIMEOUT_HEADER]: Type.Optional(
     Type.String({
@@ -207,6 +209,13 @@ export const CheckHeaders = Type.Object({
   ),
   [STREAM_HEADER]: optionalText(
     `${STREAM_PROTOCOL}: the response has the same header if the node offers a stream of checks`,
+  ),
+  [CHECK_ID_HEADER]: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: CHECK_ID_LENGTH_MAX,
+      description: `a random text of 1 to ${CHECK_ID_LENGTH_MAX} characters: if a single check that does not wait is repeated at once with it, this node counts it once`,
+    }),
   ),
   [WAIT_HEADER]: Type.Optional(
     Type.String({

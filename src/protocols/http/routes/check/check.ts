@@ -19,7 +19,12 @@ import { atEndOfTurn } from '../../end-of-turn.ts'
 import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
-import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
+import {
+  CHECK_ID_HEADER,
+  STREAM_HEADER,
+  STREAM_PROTOCOL,
+  USE_IDS_HEADER,
+} from '../../stream/protocol.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import {
@@ -40,12 +45,14 @@ import {
   WAIT_HEADER,
 } from './check-schema.ts'
 import { asksToWait, type HeldRequests } from './held-requests.ts'
+import { isFromProxy, type RecentChecks } from './recent-checks.ts'
 
 export interface CheckRouteOptions {
   readonly status: Pick<Status, 'book' | 'cluster' | 'inspect'>
   readonly checks: Checks
   readonly headers: RateLimitHeaders
   readonly heldRequests: HeldRequests
+  readonly recentChecks: RecentChecks
   readonly streams: { readonly isOffered: boolean }
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
   readonly keyAllotments: Pick<KeyAllotments, 'find'> | undefined
@@ -60,7 +67,7 @@ export interface CheckRouteOptions {
  * headers.
  */
 export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions): void {
-  const { status, checks, headers, heldRequests } = options
+  const { status, checks, headers, heldRequests, recentChecks } = options
   addJsonParser(app)
 
   addRoute(app, 'POST', '/v1/check', {
@@ -94,6 +101,7 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
       if (headers[STREAM_HEADER] === STREAM_PROTOCOL && options.streams.isOffered) {
         reply.header(STREAM_HEADER, STREAM_PROTOCOL)
       }
+      if (isFromProxy(headers)) reply.header(USE_IDS_HEADER, 'true')
       const isQuestion = body.explain === true && hasNoCost(body)
       const found =
         isQuestion && 'rule' in body ? await findLimitsOfKey(options, toRuleCheck(body)) : undefined
@@ -108,7 +116,9 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
           : checks.check(completed)
       }
       const waits = asksToWait(headers) && Boolean(body.maxWaitMs)
-      const result = await (waits ? heldRequests.hold(reply.raw, check) : atEndOfTurn(check()))
+      const result = await (waits
+        ? heldRequests.hold(reply.raw, check)
+        : atEndOfTurn(recentChecks.once(headers[CHECK_ID_HEADER], check)))
       const explained = withDetails(body, result)
       // The reports come from other nodes. Only a check without cost, which is a mere question,
       // waits for them; a real check must not be delayed.
