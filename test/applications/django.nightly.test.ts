@@ -60,13 +60,13 @@ print(*(client.post("/login", {"username": "ada", "password": one}).status_code 
 print(*(client.get("/redeem", {"code": one}).status_code for one in tries))
 client.force_authenticate(types.SimpleNamespace(pk=7, plan="pro", is_authenticated=True))
 reply = client.get("/report")
-print(reply.json(), "q=100000" in reply["RateLimit-Policy"])
+print(reply.json()["100000/month"], "q=100000" in reply["RateLimit-Policy"])
 settings.MIDDLEWARE = ["__main__.site_limit"]
 print(*("RateLimit" in APIClient().get(one) for one in ("/other", "/health")))`
   expect((await runIn(folder, [...pythonWith(folder), '-c', program])).split('\n')).toEqual([
     '204 204 204 401 401 429',
     '204 204 204 403 403 429',
-    "{'used': 1} True",
+    '1 True',
     'True False',
     '',
   ])

@@ -17,7 +17,8 @@ const [, OLDEST_PYTHON] = /^requires-python = ">=(.*)"$/m.exec(project) ?? []
 const OLDEST = Array.from(project.matchAll(/"([\w-]+)>=([\d.]+)"/g), ([, name, version]) => {
   return `${name}==${version}`
 })
-const FOR_TESTS = 'pytest flask-cors django-cors-headers flask-limiter slowapi starlette httpx'
+const FOR_TESTS =
+  'pytest adrf fastapi flask-cors django-cors-headers flask-limiter slowapi starlette httpx'
 const RULE = { name: 'limits', limits: 'unlimited', limits_from_request: true }
 const INSTALL_MS = 600_000
 

@@ -1,21 +1,25 @@
 """Flask-CORS and Starlette's CORSMiddleware, before and behind the middleware."""
 
 import asyncio
+import itertools
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Any, NamedTuple
 
 import pytest
+from applications import KINDS, application, call, setting
 from flask import Flask
 from flask_cors import CORS
-from scripted_node import PATIENCE_MS, ScriptedNode, decision
+from scripted_node import PATIENCE_MS, ScriptedNode, decision, response
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
-from starlette.responses import HTMLResponse, StreamingResponse
+from starlette.responses import HTMLResponse
 from starlette.routing import Route
 
 from weir import AsyncClient, Client, asgi, wsgi
+from weir._cors import Preflights
+from weir.django import rate_limit
 
 ORIGIN = "https://app.example"
 CALL = {"origin": ORIGIN}
@@ -91,7 +95,8 @@ def starlette_app(client: AsyncClient, is_cors_first: bool) -> Send:
 @pytest.fixture(params=["flask, cors", "cors, flask", "starlette, cors", "cors, starlette"])
 def send(request: pytest.FixtureRequest, node: ScriptedNode) -> Iterator[Send]:
     handled.clear()
-    node.respond = lambda _: [decision(len(node.requests) <= LIMIT, retryAfterMs=1000)]
+    calls = itertools.count()
+    node.respond = lambda check: [decision(check.get("cost") == 0 or next(calls) < LIMIT)]
     is_flask = "flask" in request.param
     kind, build = (Client, flask_app) if is_flask else (AsyncClient, starlette_app)
     client: Any = kind(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)
@@ -119,37 +124,63 @@ def test_a_browser_gets_its_whole_limit_and_reads_the_denial(send: Send) -> None
 def test_only_an_allowed_origin_reads_a_denial_without_a_preflight(
     send: Send, node: ScriptedNode
 ) -> None:
+    send("POST", "/api", CALL)
     node.always(decision(False))
     assert "Retry-After" in readable(send("POST", "/api", CALL))
     for headers in ({"origin": "https://other.example"}, {}):
         assert "access-control-allow-origin" not in send("POST", "/api", headers).headers
-    assert handled == []
+    assert len(handled) == 1
 
 
 @pytest.mark.parametrize(
     "headers",
-    [{}, CALL, PREFLIGHT, {"access-control-request-method": "POST"}],
-    ids=["plain", "origin", "preflight", "no origin"],
+    [{}, CALL, {"access-control-request-method": "POST"}],
+    ids=["plain", "origin", "no origin"],
 )
 def test_a_handler_for_options_stays_limited(send: Send, headers: dict[str, str]) -> None:
     bodies = [send("OPTIONS", "/any", headers).body for _ in range(3 * LIMIT)]
     assert bodies.count(b"ok") <= LIMIT
-    assert len(handled) <= LIMIT + 1
+    assert len(handled) <= LIMIT
 
 
-def test_an_endless_response_to_a_preflight_is_ended(node: ScriptedNode) -> None:
-    node.always(decision(False))
-    parts: list[int] = []
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("option", ["skip", "key", "cost", "limits", "descriptors"])
+def test_a_preflight_passes_functions_that_need_credentials(
+    node: ScriptedNode, kind: str, option: str
+) -> None:
+    limit = {"rule": "api", option: lambda _: 1 / 0}
+    with setting(node.url), application(kind, [limit], lambda _: (b"", {})) as app:
+        assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 200
+        assert node.requests == [("/v1/check", {"rule": "api", "key": "192.0.2.1/32", "cost": 0})]
+        node.always(response({"code": "invalid_request", "detail": "No plan."}, 400))
+        assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 200
 
-    def stream() -> Iterator[bytes]:
-        for part in range(1000):
-            parts.append(part)
-            yield b"secret"
 
-    with closing(AsyncClient(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
-        send = sender_of(asgi.RateLimitMiddleware(StreamingResponse(stream()), client, "api"))
-        assert send("OPTIONS", "/", PREFLIGHT).status == 429
-    assert len(parts) <= 2
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_block_applies_to_a_preflight_with_invalid_limits(node: ScriptedNode, kind: str) -> None:
+    rejection = response({"code": "invalid_limits", "detail": "No rate."}, 400)
+    node.respond = lambda check: [rejection if "limits" in check else decision(False)]
+    limit = {"rule": "api", "limits": lambda _: [{"rate": "None/h"}]}
+    with setting(node.url), application(kind, [limit], lambda _: (b"", {})) as app:
+        assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 429
+
+
+def test_counts_of_preflights_are_bounded_and_last_a_minute(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("weir._cors.monotonic", lambda: 0)
+    preflights = Preflights()
+    assert [preflights.count(str(key), 1) for key in range(11_001)] == [0] * 11_000 + [60]
+    monkeypatch.setattr("weir._cors.monotonic", lambda: 60)
+    assert [preflights.count("0", 1) for _ in range(2)] == [0, 60]
+
+
+@pytest.mark.parametrize("wrong", ["app.example", "https://*.example", f"{ORIGIN}/api", "null", 1])
+def test_names_a_wrong_option(wrong: Any) -> None:
+    with pytest.raises(ValueError, match="is no origin"):
+        rate_limit("api", origins=[wrong])
+    with pytest.raises(ValueError, match="on_failure must be"):
+        rate_limit("api", on_failure=wrong)
 
 
 def test_a_request_with_a_body_is_no_preflight(node: ScriptedNode) -> None:

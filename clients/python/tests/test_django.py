@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from types import SimpleNamespace
 from typing import Any
 
-import django
 import pytest
+from applications import api_view, throttle
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse, StreamingHttpResponse
@@ -17,19 +17,6 @@ from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
 
 from weir import RequestError
 from weir.django import answer_of, client, rate_limit
-
-settings.configure(
-    ROOT_URLCONF=__name__,
-    ALLOWED_HOSTS=["*"],
-    SECRET_KEY="test",
-    REST_FRAMEWORK={"UNAUTHENTICATED_USER": None, "DEFAULT_AUTHENTICATION_CLASSES": []},
-)
-django.setup()
-
-# It reads the settings.
-from rest_framework.views import APIView  # noqa: E402
-
-from weir.rest_framework import throttle  # noqa: E402
 
 LIMIT, CORS = f"{__name__}.site_limit", "corsheaders.middleware.CorsMiddleware"
 ORIGIN = "https://app.example"
@@ -45,16 +32,10 @@ def hello(_: object) -> Any:
 def serve(view: Any, is_async: bool, layers: list[str], method: str = "get", **headers: str) -> Any:
     urlpatterns[:] = [path("", view)]
     clear_url_caches()
-    with override_settings(MIDDLEWARE=layers, CORS_ALLOWED_ORIGINS=[ORIGIN]):
+    with override_settings(ROOT_URLCONF=__name__, MIDDLEWARE=layers, CORS_ALLOWED_ORIGINS=[ORIGIN]):
         browser = AsyncClient() if is_async else Client()
         reply = getattr(browser, method)("/", headers=headers)
         return asyncio.run(reply) if is_async else reply
-
-
-def api_view(handler: Any, *throttles: Any, **more: Any) -> Any:
-    members = {"get": staticmethod(handler), "throttle_classes": throttles, **more}
-    kind: Any = type("View", (APIView,), members)
-    return kind.as_view()
 
 
 @pytest.fixture(autouse=True)
@@ -152,18 +133,17 @@ def test_a_stream_keeps_its_permit_until_it_is_closed(get: Get, node: ScriptedNo
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("layers", [[CORS, LIMIT], [LIMIT, CORS]])
 def test_works_with_cors_in_either_order(
-    node: ScriptedNode, is_async: bool, layers: list[str]
+    node: ScriptedNode, is_async: bool, layers: list[str], caplog: pytest.LogCaptureFixture
 ) -> None:
     global site_limit
     site_limit = rate_limit("api")
-    node.always(decision(False))
+    node.respond = lambda check: [decision(check.get("cost") == 0)]
     preflight = {"origin": ORIGIN, "access-control-request-method": "GET"}
     assert serve(pytest.fail, is_async, layers, "options", **preflight).status_code == 200
-    assert node.requests == []
     reply = serve(pytest.fail, is_async, layers, origin=ORIGIN)
     assert (reply.status_code, reply["Access-Control-Allow-Origin"]) == (429, ORIGIN)
     assert "Retry-After" in reply["Access-Control-Expose-Headers"]
-    assert serve(pytest.fail, is_async, [LIMIT], "options", **preflight).status_code == 429
+    assert "cannot read" not in caplog.text
 
 
 def test_a_throttle_limits_the_user(node: ScriptedNode) -> None:

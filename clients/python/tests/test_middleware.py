@@ -26,9 +26,7 @@ answers: list[Any] = []
 """What the handlers have found."""
 
 
-def get_asgi(
-    url: str, handler: Callable[[], object] = str, preflight: bool = False, **options: Any
-) -> Reply:
+def get_asgi(url: str, handler: Callable[[], object] = str, **options: Any) -> Reply:
     sent: list[asgi.Message] = []
 
     async def app(scope: asgi.Scope, receive: asgi.Receive, send: asgi.Send) -> None:
@@ -42,17 +40,13 @@ def get_asgi(
         sent.append(message)
 
     scope: asgi.Scope = dict(SCOPE)
-    if preflight:
-        scope.update(method="OPTIONS", headers=[(b"access-control-request-method", b"GET")])
     with closing(AsyncClient(url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
         asyncio.run(asgi.RateLimitMiddleware(app, client, "api", **options)(scope, never, send))
     headers = [(name.decode(), text.decode()) for name, text in sent[0]["headers"]]
     return Reply(sent[0]["status"], headers, sent[1]["body"])
 
 
-def get_wsgi(
-    url: str, handler: Callable[[], object] = str, preflight: bool = False, **options: Any
-) -> Reply:
+def get_wsgi(url: str, handler: Callable[[], object] = str, **options: Any) -> Reply:
     started: list[Any] = []
 
     def app(environ: wsgi.Environ, start_response: wsgi.StartResponse) -> list[bytes]:
@@ -62,8 +56,6 @@ def get_wsgi(
         return [b"hello"]
 
     environ = dict(ENVIRON)
-    if preflight:
-        environ.update(REQUEST_METHOD="OPTIONS", HTTP_ACCESS_CONTROL_REQUEST_METHOD="GET")
     with closing(Client(url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
         middleware = wsgi.RateLimitMiddleware(app, client, "api", **options)
         parts = middleware(environ, lambda *arguments: started.extend(arguments))
@@ -192,7 +184,6 @@ def test_raises_other_errors(get: Get, node: ScriptedNode) -> None:
 
 def test_does_not_ask_without_a_key_or_if_skipped(get: Get, node: ScriptedNode) -> None:
     assert get(node.url, pytest.fail, key=lambda _: None).status == 400
-    assert get(node.url, key=lambda _: None, preflight=True).status == 200
     assert get(node.url, skip=lambda _: True).status == 200
     assert node.requests == []
 

@@ -1,6 +1,7 @@
 """What `weir.django` and `weir.rest_framework` share: the clients, and the options of a limit."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
 from functools import cache, partial
 from inspect import isawaitable
 from typing import Any, Literal, NamedTuple, TypeVar
@@ -12,10 +13,12 @@ from django.core.signals import setting_changed
 from django.http import HttpRequest
 from django.http.response import HttpResponseBase
 
-from ._answer import Answer, RequestError
+from ._answer import Answer
 from ._client import AsyncClient, Client
 from ._cors import CorsRequest
-from ._guard import Check, Denial, Guard, with_limit_headers
+from ._django_end import Ending
+from ._guard import Check, Denial, Guard, OnFailure
+from ._headers import with_limit_headers
 from ._tokens import AsyncTokens, Tokens
 
 T = TypeVar("T")
@@ -64,9 +67,12 @@ def answer_of(request: HttpRequest) -> Answer | None:
     return answer
 
 
-class Admission(NamedTuple):
+@dataclass
+class Admission:
     check: Check
     answer: Answer
+    is_undone: bool = False
+    """Whether another throttle has refused the request."""
 
 
 class Limit:
@@ -85,6 +91,8 @@ class Limit:
         skip: OfRequest[bool] | None,
         count: Count,
         usage: bool,
+        origins: Iterable[str],
+        on_failure: OnFailure | None,
     ) -> None:
         if not isinstance(rule, str):
             raise TypeError(
@@ -92,23 +100,32 @@ class Limit:
             )
         if not callable(count) and count not in ("all", "failed"):
             raise ValueError(f"count must be 'all', 'failed' or a function, not {count!r}.")
-        self._guard = Guard(rule, usage, address_remedy)
-        self._address_of = address_of
-        self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
-        self._descriptors, self._count = descriptors, count
+        self._guard = Guard(
+            rule,
+            lambda: clients().blocking,
+            address_of,
+            address_remedy,
+            key=address_of if key is None else partial(_key_of, key),
+            cost=_blocking(cost),
+            limits=_blocking(limits),
+            descriptors=_blocking(descriptors),
+            skip=_blocking(skip),
+            usage=usage,
+            origins=origins,
+            on_failure=on_failure,
+        )
+        self._count = count
         self._calls_app = any(map(callable, (key, cost, limits, descriptors, skip)))
-        self._tokens = Tokens(lambda: clients().blocking, self._guard, count != "all")
-        self._async_tokens = AsyncTokens(lambda: clients().awaiting, self._guard, count != "all")
+        self._tokens = Tokens(lambda: clients().blocking, self._guard)
+        self._async_tokens = AsyncTokens(lambda: clients().awaiting, self._guard)
 
-    def decide(self, request: Any) -> Admission | Denial | None:
+    def decide(self, request: Any, may_be_undone: bool = False) -> Admission | Denial | None:
         """None if the request is not limited."""
         check = self._check_of(request)
-        if not isinstance(check, dict):
+        if not isinstance(check, Check):
             return check
-        try:
-            return self._judge(request, check, self._tokens.take(check))
-        except RequestError as error:
-            return self._guard.rejected(error, check["cost"])
+        answer = self._tokens.take(check, self._reserves(check, may_be_undone))
+        return self._judge(request, check, answer)
 
     async def decide_async(self, request: Any) -> Admission | Denial | None:
         # Functions of the application may use the database, for example through `request.user`.
@@ -116,76 +133,79 @@ class Limit:
             check = await sync_to_async(self._check_of)(request)
         else:
             check = self._check_of(request)
-        if not isinstance(check, dict):
+        if not isinstance(check, Check):
             return check
-        try:
-            return self._judge(request, check, await self._async_tokens.take(check))
-        except RequestError as error:
-            return self._guard.rejected(error, check["cost"])
+        answer = await self._async_tokens.take(check, self._reserves(check))
+        return self._judge(request, check, answer)
 
-    def finish(self, admission: Admission, request: Any, response: HttpResponseBase | None) -> None:
-        """Without a response, the view has raised an error."""
-        counts = True
-        try:
-            counts = self._counts(admission, request, response)
-        finally:
-            if not self._defers(admission, response, counts):
-                self._tokens.release(*admission, counts)
+    def ending_of(self, request: Any, admission: Admission) -> Ending | None:
+        """None if the request holds nothing that can return."""
+        answer = admission.answer
+        if not (answer.permit or answer.reservation or admission.is_undone):
+            return None
+        end = partial(self._end, request, admission)
+        return Ending(request, end, has_permit=answer.permit, calls_app=callable(self._count))
 
-    async def finish_async(
-        self, admission: Admission, request: Any, response: HttpResponseBase | None
+    def add_headers(
+        self, request: Any, response: HttpResponseBase, verdict: Admission | Denial
     ) -> None:
-        counts = True
-        try:
-            if callable(self._count) and response is not None:
-                counts = await sync_to_async(self._counts)(admission, request, response)
-            else:
-                counts = self._counts(admission, request, response)
-        finally:
-            if not self._defers(admission, response, counts):
-                await self._async_tokens.release(*admission, counts)
+        origin, own = _cors_of(request).origin, list(response.items())
+        if isinstance(verdict, Denial):
+            # With a throttle, the renderer of the view writes the body.
+            added = {name: text for name, text in verdict.headers.items() if "content-" not in name}
+            has_cors = hasattr(request, "_cors_enabled")  # django-cors-headers has seen it.
+            headers = self._guard.denial_headers(origin, with_limit_headers(own, added), has_cors)
+        else:
+            added = verdict.answer.headers
+            if verdict.is_undone:  # Its numbers include the tokens that return.
+                added = {name: text for name, text in added.items() if name == "ratelimit-policy"}
+            headers = self._guard.response_headers(origin, own, added)
+        joined: dict[str, list[str]] = {}
+        for name, text in headers:
+            joined.setdefault(name.lower(), []).append(text)
+        for name, texts in joined.items():
+            if response.get(name) != (text := ", ".join(texts)):
+                response[name] = text
 
     def _check_of(self, request: Any) -> Check | Denial | None:
-        if _value(self._skip, request):
-            return None
-        address = self._address_of(request)
-        key = (address or "") if self._key is None else _value(self._key, request)
-        if key is None:
-            return self._guard.missing_key()
-        values = (_value(one, request) for one in (self._cost, self._limits, self._descriptors))
-        return self._guard.check_of(str(key), address, *values)
+        return self._guard.check_now(request, _cors_of(request).is_preflight)
 
-    def _judge(self, request: Any, check: Check, answer: Answer) -> Admission | Denial:
+    def _reserves(self, check: Check, may_be_undone: bool = False) -> bool:
+        # A refund undoes a check, but beside a permit it returns no tokens.
+        needs_it = self._count != "all" or (may_be_undone and self._guard.has_permits)
+        return needs_it and not check.is_preflight
+
+    def _judge(self, request: Any, check: Check, answer: Answer | Denial) -> Admission | Denial:
+        if isinstance(answer, Denial):
+            return answer
         request.META[_ANSWER] = answer
-        return self._guard.judge(answer) or Admission(check, answer)
+        return self._guard.judge(check, answer) or Admission(check, answer)
 
-    def _counts(
-        self, admission: Admission, request: Any, response: HttpResponseBase | None
-    ) -> bool:
-        if response is None or admission.answer.reservation is None:
-            return True
+    def _end(self, request: Any, admission: Admission, response: HttpResponseBase | None) -> None:
+        counts = not admission.is_undone
+        try:
+            if counts and response is not None and admission.answer.reservation is not None:
+                counts = self._counts(request, response)
+        finally:
+            self._tokens.release(admission.check, admission.answer, counts)
+
+    def _counts(self, request: Any, response: HttpResponseBase) -> bool:
         if callable(self._count):
             return bool(_value(self._count, request, response))
-        return bool(response.status_code >= _FAILED_STATUS_MIN)
-
-    def _defers(
-        self, admission: Admission, response: HttpResponseBase | None, counts: bool
-    ) -> bool:
-        """A stream keeps its permit until it is closed. Django closes it outside the event loop."""
-        if response is None or not (response.streaming and admission.answer.permit):
-            return False
-        response._resource_closers.append(partial(self._tokens.release, *admission, counts))
-        return True
+        return self._count == "all" or bool(response.status_code >= _FAILED_STATUS_MIN)
 
 
-def add_headers(request: HttpRequest, response: HttpResponseBase, added: Mapping[str, str]) -> None:
-    cors = CorsRequest.of(request.method, request.path, request.headers.get)
-    joined: dict[str, list[str]] = {}
-    for name, text in with_limit_headers(list(response.items()), added, cors):
-        joined.setdefault(name.lower(), []).append(text)
-    for name, texts in joined.items():
-        if response.get(name) != (text := ", ".join(texts)):
-            response[name] = text
+def _cors_of(request: Any) -> CorsRequest:
+    return CorsRequest.of(request.method, request.headers.get)
+
+
+def _key_of(option: object, request: object) -> str | None:
+    key = _value(option, request)
+    return None if key is None else str(key)
+
+
+def _blocking(option: object) -> object:
+    return partial(_value, option) if callable(option) else option
 
 
 def _value(option: object, *arguments: object) -> Any:

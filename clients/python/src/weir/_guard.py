@@ -4,22 +4,24 @@ import json
 import math
 import re
 import time
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import KW_ONLY, dataclass
 from http import HTTPStatus
-from typing import Any
+from inspect import isawaitable
+from typing import Any, Literal, NamedTuple
 
-from ._answer import Answer, RequestError
+from ._answer import Answer, Failure, RequestError
 from ._calls import COST_MAX
-from ._cors import CorsRequest, Headers, exposed
+from ._cors import ALLOWANCE_WITHOUT_RATE, Origins, Preflights, allowance_of
 from ._denial_text import denial_text
-from ._keys import address_key
+from ._given_limits import note_limits
+from ._headers import Headers, exposed, with_limit_headers
+from ._keys import address_key, fit_key
 from ._warnings import Warnings
 
-Check = dict[str, Any]
-"""The arguments of `check`, and of the `refund` that returns its permit."""
+OnFailure = Literal["open", "closed"]
 
-_LIST_HEADERS = ("ratelimit", "ratelimit-policy")
+_FAILURE_RETRY_MS = 1000
 _PROBLEM_TYPES = {
     "quota_exceeded": ("quota-exceeded", "Quota Exceeded"),
     "overloaded": ("temporary-reduced-capacity", "Temporary Reduced Capacity"),
@@ -35,58 +37,178 @@ class Denial:
     body: bytes
 
 
-class Guard:
-    def __init__(self, rule: str, usage: bool, address_remedy: str) -> None:
-        self._rule = rule
-        self._address_remedy = address_remedy
-        # A program may override `check` without the newer arguments, so unused ones are left out.
-        self.only_for_check: dict[str, Any] = {"usage": True} if usage else {}
-        self._warn = Warnings().every_minute
+class Check(NamedTuple):
+    arguments: dict[str, Any]
+    """Those of `check`, and of the `refund` that returns its permit."""
+    is_preflight: bool
+    is_anonymous: bool = False
+    """Whether a preflight lacks its key, or what selects the limits of its key."""
 
-    def check_of(
+    def after_rejection(self) -> "Check | None":
+        """A preflight may lack what valid limits and descriptors need, but blocks still apply."""
+        plain = {name: self.arguments[name] for name in ("rule", "key", "cost")} | {"limits": None}
+        return (
+            self._replace(arguments=plain)
+            if self.is_preflight and plain != self.arguments
+            else None
+        )
+
+
+@dataclass(eq=False)
+class Guard:
+    """One limit. Its options are values, or functions of the request of the framework."""
+
+    rule: str
+    client: Callable[[], object]
+    address_of: Callable[[Any], str | None]
+    address_remedy: str
+    _: KW_ONLY
+    key: object
+    cost: object
+    limits: object
+    descriptors: object
+    skip: object
+    usage: bool
+    origins: Iterable[str]
+    on_failure: OnFailure | None
+
+    def __post_init__(self) -> None:
+        if self.on_failure not in (None, "open", "closed"):
+            raise ValueError(f"on_failure must be 'open' or 'closed', not {self.on_failure!r}.")
+        # A program may override `check` without the newer arguments, so unused ones are left out.
+        self.only_for_check: dict[str, Any] = {"usage": True} if self.usage else {}
+        self.has_permits = False
+        """Whether a request has taken a permit. RateLimit-Policy shows permits like a rate."""
+        self._origins, self._preflights = Origins(self.origins), Preflights()
+        self._warnings = Warnings()
+        self._warn = self._warnings.every_minute
+
+    async def check_of(self, request: Any, is_preflight: bool) -> Check | Denial | None:
+        """None if the request is not limited. It waits only for options that are `async`."""
+        address, key = self.address_of(request), None
+        try:
+            if self.skip and await _value(self.skip, request):
+                return None
+            key = (
+                (address or "") if self.key is self.address_of else await _value(self.key, request)
+            )
+            if key is not None:
+                cost = 0 if is_preflight else self.cost and await _value(self.cost, request)
+                limits = self.limits and await _value(self.limits, request)
+                descriptors = self.descriptors and await _value(self.descriptors, request)
+                return Check(self._arguments(key, address, cost, limits, descriptors), is_preflight)
+        except Exception:
+            # Functions may rely on credentials or a body, which no preflight has.
+            if not is_preflight:
+                raise
+        if not is_preflight:
+            return self._missing_key()
+        plain = (None if callable(one) else one for one in (self.limits, self.descriptors))
+        return Check(self._arguments(key or address or "", address or "", 0, *plain), True, True)
+
+    def check_now(self, request: Any, is_preflight: bool) -> Check | Denial | None:
+        """`check_of` without an event loop."""
+        try:
+            self.check_of(request, is_preflight).send(None)
+        except StopIteration as stop:
+            check: Check | Denial | None = stop.value
+            return check
+        raise TypeError(f'An option of the limit "{self.rule}" is async: pass a plain function.')
+
+    def answer_of(self, check: Check, outcome: Answer | RequestError) -> Answer | Denial:
+        """The answer for handlers. It follows `on_failure` of this limit."""
+        if isinstance(outcome, RequestError):
+            if not check.is_preflight:
+                return self._rejected(outcome, check.arguments["cost"])
+            if not check.is_anonymous:
+                self._report(outcome)
+            return Answer(True, "fallback_open", failure=Failure(outcome.code, outcome.detail))
+        self.has_permits = self.has_permits or outcome.permit
+        failure, is_open = outcome.failure, self.on_failure == "open"
+        if failure is None or self.on_failure is None or outcome.allowed == is_open:
+            return outcome
+        text = f'Unlike its client, the limit "{self.rule}" fails {self.on_failure}'
+        self._warn("failure", f"{text}: {failure.detail}")
+        if is_open:
+            return Answer(True, "fallback_open", failure=failure)
+        return Answer(False, "overloaded", _FAILURE_RETRY_MS, failure=failure)
+
+    def response_headers(
+        self, origin: str | None, own: Headers, added: Mapping[str, str]
+    ) -> Headers:
+        headers = with_limit_headers(own, added)
+        if origin is None:
+            return headers
+        self._origins.note(origin, own)
+        return exposed(headers)
+
+    def denial_headers(
+        self, origin: str | None, headers: Headers, has_cors: bool = False
+    ) -> Headers:
+        """With `has_cors`, a CORS handler before the limit is known to add its fields."""
+        if origin is None:
+            return headers
+        fields = self._origins.missing_fields(origin, headers)
+        if fields is None and not has_cors:
+            self._warnings.once(
+                "origins",
+                f'Unless a CORS handler runs before the limit "{self.rule}", scripts of other '
+                "origins cannot read its refusals: put the CORS handler first, or list the "
+                'origins in the option "origins".',
+            )
+        return exposed(headers + (fields or []))
+
+    def _arguments(
         self, key: str, address: str | None, cost: object, limits: object, descriptors: object
-    ) -> Check:
+    ) -> dict[str, Any]:
         if not key and address is None:
             self._warn(
                 "address",
                 "The server reports no client address, as on a Unix socket, so all clients share "
-                f'one limit of the rule "{self._rule}". Let your proxy send X-Forwarded-For, and '
-                f"{self._address_remedy}.",
+                f'one limit of the rule "{self.rule}". Let your proxy send X-Forwarded-For, and '
+                f"{self.address_remedy}.",
             )
         if key == address:
             key = address_key(key) or key
         if type(cost) is int:
             cost = min(cost, COST_MAX)  # A larger one is also above the limit, and not malformed.
-        check = {"rule": self._rule, "key": key, "cost": cost, "limits": limits}
+        if limits is not None and cost != 0:
+            note_limits(self.client(), id(self), self.rule, key, limits)
+        check = {"rule": self.rule, "key": key, "cost": cost, "limits": limits}
         if descriptors is not None:
             check["descriptors"] = descriptors
         return check
 
-    def missing_key(self) -> Denial:
+    def _missing_key(self) -> Denial:
         detail = (
-            f'The request has no key for the limit "{self._rule}": '
+            f'The request has no key for the limit "{self.rule}": '
             "send what identifies you, such as your API key."
         )
         return _denial(HTTPStatus.BAD_REQUEST, "key_missing", detail, {}, {})
 
-    def rejected(self, error: RequestError, cost: object) -> Denial:
+    def _report(self, error: RequestError) -> None:
+        # Django prints an exception only if it is set up to do so.
+        self._warn(f"error {error.code}", f'The rule "{self.rule}" cannot be checked: {error}')
+
+    def _rejected(self, error: RequestError, cost: object) -> Denial:
         """A cost above the limit of the key is a refusal. Other errors are logged and raised."""
         is_valid = cost is None or (type(cost) is int and cost >= 0)
         if error.code != "invalid_cost" or not is_valid:
-            # Django prints an exception only if it is set up to do so.
-            self._warn(f"error {error.code}", f'The rule "{self._rule}" cannot be checked: {error}')
+            self._report(error)
             raise error
         detail = (
-            f'The request costs more than the limit "{self._rule}" allows at once: '
+            f'The request costs more than the limit "{self.rule}" allows at once: '
             "send a smaller request, or ask for a higher limit."
         )
-        more = {"violated-policies": [self._rule]}
+        more = {"violated-policies": [self.rule]}
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, {}, more)
 
-    def judge(self, answer: Answer) -> Denial | None:
+    def judge(self, check: Check, answer: Answer) -> Denial | None:
         if answer.delay_ms:
             advice = "wait for delay_ms of the answer in the handler"
-            self._warn("delay", f'The rule "{self._rule}" delays requests: {advice}.')
+            self._warn("delay", f'The rule "{self.rule}" delays requests: {advice}.')
+        if check.is_preflight and (answer.allowed or answer.reason == "key_missing"):
+            return self._count_preflight(check, answer)
         if answer.allowed:
             return None
         seconds = max(1, math.ceil(answer.retry_after_ms / 1000))
@@ -96,10 +218,23 @@ class Guard:
             detail = "Requests cannot be counted at the moment: retry later."
             return _denial(HTTPStatus.SERVICE_UNAVAILABLE, "overloaded", detail, headers, more)
         name = re.match(r'"([^"]*)"', answer.headers.get("ratelimit", ""))
-        policy = name[1] if name else self._rule
+        policy = name[1] if name else self.rule
         policies = answer.headers.get("ratelimit-policy", "")
         detail = denial_text(answer.reason, policy, policies, answer.retry_after_ms, time.time())
         more["violated-policies"] = [policy]
+        return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
+
+    def _count_preflight(self, check: Check, answer: Answer) -> Denial | None:
+        allowance = ALLOWANCE_WITHOUT_RATE
+        if not (check.is_anonymous or self.has_permits):
+            allowance = allowance_of(answer.headers.get("ratelimit-policy", ""))
+        if not (seconds := self._preflights.count(fit_key(check.arguments["key"]), allowance)):
+            return None
+        cause = f'The limit "{self.rule}" gets too many preflights'
+        remedy = "put the CORS handler first, so that it answers them"
+        self._warnings.once("preflights", f"{cause} for a key, and refuses some: {remedy}.")
+        detail, headers = f"{cause}: retry in {seconds} s.", {"retry-after": str(seconds)}
+        more = {"retryAfterMs": seconds * 1000, "violated-policies": [self.rule]}
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
 
     def note_release(self, outcome: Answer | RequestError | None) -> None:
@@ -108,11 +243,9 @@ class Guard:
             self._warn("release", f"A request keeps its permit or its tokens: {cause.detail}")
 
 
-def with_limit_headers(own: Headers, added: Mapping[str, str], request: CorsRequest) -> Headers:
-    """Fields that are lists name several limits. For the others, an inner limit wins."""
-    present = {name.lower() for name, _ in own}
-    new = [one for one in added.items() if one[0] in _LIST_HEADERS or one[0] not in present]
-    return exposed(request, own + new)
+async def _value(option: object, request: object) -> Any:
+    value = option(request) if callable(option) else option
+    return await value if isawaitable(value) else value
 
 
 def _denial(

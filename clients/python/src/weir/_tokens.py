@@ -7,70 +7,86 @@ from typing import Any, TypeVar
 
 from ._answer import Answer, RequestError
 from ._client import AsyncClient, Client
-from ._guard import Check, Guard
+from ._guard import Check, Denial, Guard
 
 T = TypeVar("T")
+
+_tasks: set[asyncio.Task[Any]] = set()  # A loop refers to its tasks only weakly.
+
+
+def in_own_task(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """The work also ends if the request is cancelled."""
+    task = asyncio.create_task(work)
+    _tasks.add(task)
+    task.add_done_callback(_tasks.discard)
+    return task
 
 
 class Tokens:
     """With `reserves`, a request can turn out not to count. The `client` of Django can change."""
 
-    def __init__(self, client: Callable[[], Client], guard: Guard, reserves: bool = False) -> None:
-        self._client, self._guard, self._reserves = client, guard, reserves
+    def __init__(self, client: Callable[[], Client], guard: Guard) -> None:
+        self._client, self._guard = client, guard
 
-    def take(self, check: Check) -> Answer:
-        ask = self._client().reserve if self._reserves else self._client().check
-        return ask(**check, **self._guard.only_for_check)
+    def take(self, check: Check, reserves: bool = False) -> Answer | Denial:
+        ask = self._client().reserve if reserves else self._client().check
+        try:
+            answer = ask(**check.arguments, **self._guard.only_for_check)
+        except RequestError as error:
+            if plain := check.after_rejection():
+                return self.take(plain)
+            return self._guard.answer_of(check, error)
+        return self._guard.answer_of(check, answer)
 
     def release(self, check: Check, answer: Answer, counts: bool = True) -> None:
+        took_tokens = answer.reason == "under_limit" and check.arguments["cost"] != 0
         try:
-            if not counts:
-                self._guard.note_release(self._client().settle(answer.reservation, 0))
-            elif answer.permit:
-                self._guard.note_release(self._client().refund(**check))
+            if not counts and answer.reservation is not None:
+                self._guard.note_release(self._cancel(answer))
+            elif answer.permit or (took_tokens and not counts):
+                self._guard.note_release(self._client().refund(**check.arguments))
         except RequestError as error:
             self._guard.note_release(error)
+
+    def _cancel(self, answer: Answer) -> Answer | None:
+        if answer.permit:
+            # Beside a permit, tokens return only under this name, which release 0.4.0 rejects.
+            with suppress(RequestError):
+                costs = {f"{self._guard.rule}/tokens": 0}
+                return self._client().settle_steps(answer.reservation, costs)
+        return self._client().settle(answer.reservation, 0)
 
 
 class AsyncTokens:
     """`Tokens` for asyncio. A cancelled request does not keep its permit."""
 
-    def __init__(
-        self, client: Callable[[], AsyncClient], guard: Guard, reserves: bool = False
-    ) -> None:
-        self._client, self._guard, self._reserves = client, guard, reserves
-        # The loop refers to its tasks only weakly.
-        self._tasks: set[asyncio.Task[Any]] = set()
+    def __init__(self, client: Callable[[], AsyncClient], guard: Guard) -> None:
+        self._client, self._guard = client, guard
 
-    async def take(self, check: Check) -> Answer:
-        ask = self._client().reserve if self._reserves else self._client().check
-        asked = self._start(ask(**check, **self._guard.only_for_check))
+    async def take(self, check: Check, reserves: bool = False) -> Answer | Denial:
+        ask = self._client().reserve if reserves else self._client().check
+        asked = in_own_task(ask(**check.arguments, **self._guard.only_for_check))
         try:
-            return await asyncio.shield(asked)
+            answer = await asyncio.shield(asked)
+        except RequestError as error:
+            if plain := check.after_rejection():
+                return await self.take(plain)
+            return self._guard.answer_of(check, error)
         except asyncio.CancelledError:
-            self._start(self._abandon(asked, check))
+            in_own_task(self._abandon(asked, check))
             raise
+        return self._guard.answer_of(check, answer)
 
-    async def release(self, check: Check, answer: Answer, counts: bool = True) -> None:
-        if answer.permit or not counts:
-            await asyncio.shield(self._start(self._release(check, answer, counts)))
-
-    def _start(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """In a task of its own, the work also ends if the request is cancelled."""
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+    async def return_permit(self, check: Check) -> None:
+        await asyncio.shield(in_own_task(self._refund(check)))
 
     async def _abandon(self, asked: Awaitable[Answer], check: Check) -> None:
         with suppress(RequestError):
-            await self.release(check, await asked)
+            if (await asked).permit:
+                await self._refund(check)
 
-    async def _release(self, check: Check, answer: Answer, counts: bool) -> None:
+    async def _refund(self, check: Check) -> None:
         try:
-            if counts:
-                self._guard.note_release(await self._client().refund(**check))
-            else:
-                self._guard.note_release(await self._client().settle(answer.reservation, 0))
+            self._guard.note_release(await self._client().refund(**check.arguments))
         except RequestError as error:
             self._guard.note_release(error)

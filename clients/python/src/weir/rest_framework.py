@@ -1,15 +1,15 @@
 """Throttles for Django REST Framework. The setting `WEIR` names the nodes."""
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Iterable
+from traceback import walk_tb
 from typing import Any, NoReturn
 
 from rest_framework.exceptions import APIException, Throttled
 from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
-from ._django import Admission, Count, Limit, OfRequest, add_headers, client_address
-from ._guard import Denial
+from ._django import Admission, Count, Limit, OfRequest, client_address
+from ._guard import Denial, OnFailure
 from ._usage import Descriptors, Limits
 
 __all__ = ["throttle"]
@@ -27,6 +27,8 @@ def throttle(
     skip: OfRequest[bool] | None = None,
     count: Count = "all",
     usage: bool = False,
+    origins: Iterable[str] = (),
+    on_failure: OnFailure | None = None,
 ) -> type[BaseThrottle]:
     """Returns a throttle class. The default key is the user, or else the client's address."""
     limit = Limit(
@@ -40,6 +42,8 @@ def throttle(
         skip=skip,
         count=count,
         usage=usage,
+        origins=origins,
+        on_failure=on_failure,
     )
     return type("WeirThrottle", (_Throttle,), {"limit": limit})
 
@@ -48,43 +52,65 @@ class _Throttle(BaseThrottle):  # type: ignore[misc]
     limit: Limit
 
     def allow_request(self, request: Any, view: Any) -> bool:
-        verdict = self.limit.decide(request)
+        verdict = self.limit.decide(request, may_be_undone=_has_several_throttles(view))
         if verdict is None:
             return True
-        _after(view, partial(self._finish, verdict, request))
+        _follow(view, request, self.limit, verdict)
         if isinstance(verdict, Denial):
             # Unlike False, an error keeps later throttles from taking tokens for a denied request.
             _deny(request, view, verdict)
         return True
 
-    def _finish(self, verdict: Admission | Denial, request: Any, response: Any) -> None:
-        if isinstance(verdict, Admission):
-            self.limit.finish(verdict, request, response)
-        headers = verdict.headers if isinstance(verdict, Denial) else verdict.answer.headers
-        if response is not None:
-            # The renderer of the view writes the body of a denial.
-            own = {name: text for name, text in headers.items() if not name.startswith("content-")}
-            add_headers(request, response, own)
+
+def _has_several_throttles(view: Any) -> bool:
+    # A view without any chooses its throttles in `get_throttles`.
+    return len(view.throttle_classes) != 1
 
 
-def _after(view: Any, finish: Callable[[Any], object]) -> None:
+def _follow(view: Any, request: Any, limit: Limit, verdict: Admission | Denial) -> None:
     """Throttles have no hook for the response, but each request has a view object of its own."""
-    finalize, raise_uncaught = view.finalize_response, view.raise_uncaught_exception
-    pending = [finish]
+    finalize, handle = view.finalize_response, view.handle_exception
+    ending = limit.ending_of(request, verdict) if isinstance(verdict, Admission) else None
+    if ending:
+        ending.with_thread()  # A cancelled async view calls neither function below.
+    is_finished = False
+
+    def finish(response: Any) -> None:
+        nonlocal is_finished
+        if is_finished:
+            return
+        is_finished = True
+        if ending:
+            ending.after_view(response)
+        if response is not None:
+            limit.add_headers(request, response, verdict)
 
     def finalize_response(*args: object, **kwargs: object) -> Any:
-        response = finalize(*args, **kwargs)
-        if pending:
-            pending.pop()(response)
+        response = None
+        try:
+            response = finalize(*args, **kwargs)
+        finally:
+            finish(response)
         return response
 
-    def raise_uncaught_exception(error: Exception) -> None:
-        if pending:
-            pending.pop()(None)
-        raise_uncaught(error)
+    def handle_exception(error: Exception) -> Any:
+        nonlocal ending
+        if isinstance(verdict, Admission) and _is_from_throttles(error):
+            verdict.is_undone = True
+            ending = ending or limit.ending_of(request, verdict)
+        try:
+            return handle(error)
+        except BaseException:
+            finish(None)
+            raise
 
-    view.finalize_response = finalize_response
-    view.raise_uncaught_exception = raise_uncaught_exception
+    view.finalize_response, view.handle_exception = finalize_response, handle_exception
+
+
+def _is_from_throttles(error: Exception) -> bool:
+    """Its type does not say that: a handler can raise `Throttled` after its work."""
+    frames = walk_tb(error.__traceback__)
+    return any(frame.f_code.co_name == "check_throttles" for frame, _ in frames)
 
 
 def _deny(request: Any, view: Any, denial: Denial) -> NoReturn:

@@ -1,16 +1,13 @@
 """Middleware for Flask and other WSGI applications."""
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from functools import partial
-from http.client import responses
-from io import BytesIO
 from typing import Any
 
-from ._answer import RequestError
 from ._client import Client
-from ._cors import NO_RESPONSE, PRIVATE_HEADERS, CorsRequest, Head, Headers, visitors
-from ._guard import Denial, Guard, with_limit_headers
+from ._cors import CorsRequest
+from ._guard import Denial, Guard, OnFailure
+from ._headers import Headers
 from ._tokens import Tokens
 from ._usage import Descriptors, Limits
 
@@ -43,46 +40,46 @@ class RateLimitMiddleware:
         skip: Callable[[Environ], bool] | None = None,
         descriptors: Descriptors | Callable[[Environ], Descriptors | None] | None = None,
         usage: bool = False,
+        origins: Iterable[str] = (),
+        on_failure: OnFailure | None = None,
     ) -> None:
         if not isinstance(client, Client):
             raise TypeError("client must be a weir.Client. An AsyncClient belongs to weir.asgi.")
         self.app = app
-        self._guard = Guard(rule, usage, _ADDRESS_REMEDY)
+        self._guard = Guard(
+            rule,
+            lambda: client,
+            client_address,
+            _ADDRESS_REMEDY,
+            key=key,
+            cost=cost,
+            limits=limits,
+            descriptors=descriptors,
+            skip=skip,
+            usage=usage,
+            origins=origins,
+            on_failure=on_failure,
+        )
         self._tokens = Tokens(lambda: client, self._guard)
-        self._visitor_of = visitors()
-        self._key, self._cost, self._limits, self._skip = key, cost, limits, skip
-        self._descriptors = descriptors
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
-        if self._skip is not None and self._skip(environ):
+        origin, is_preflight = CorsRequest.of(
+            environ.get("REQUEST_METHOD", ""), lambda name: environ.get(_variable_of(name))
+        )
+        check = self._guard.check_now(environ, is_preflight)
+        if check is None:
             return self.app(environ, start_response)
-        key = self._key(environ)
-        if key is None and self._key is client_address:
-            key = ""
-        method, path = environ["REQUEST_METHOD"], environ.get("PATH_INFO", "")
-        request = CorsRequest.of(method, path, lambda name: environ.get(_variable_of(name)))
-        deny = partial(self._deny, environ, start_response, key, request)
-        if key is None:
-            if request.is_preflight:
-                return self.app(environ, start_response)
-            return deny(self._guard.missing_key())
-        if request.is_preflight and self._visitor_of(key).may_ask():
-            head = self._ask_app(dict(environ), key, request)
-            if head.is_only_cors():
-                start_response(_status_line(head.status), head.headers_without_body())
-                return []
-        cost, limits = _value(self._cost, environ), _value(self._limits, environ)
-        descriptors = _value(self._descriptors, environ)
-        check = self._guard.check_of(key, client_address(environ), cost, limits, descriptors)
-        try:
-            answer = environ["weir.answer"] = self._tokens.take(check)
-        except RequestError as error:
-            return deny(self._guard.rejected(error, cost))
-        if denial := self._guard.judge(answer):
-            return deny(denial)
+        if isinstance(check, Denial):
+            return self._deny(start_response, origin, check)
+        answer = self._tokens.take(check)
+        if isinstance(answer, Denial):
+            return self._deny(start_response, origin, answer)
+        environ["weir.answer"] = answer
+        if denial := self._guard.judge(check, answer):
+            return self._deny(start_response, origin, denial)
 
         def start(status: str, headers: Headers, exc_info: object = None) -> Any:
-            headers = with_limit_headers(list(headers), answer.headers, request)
+            headers = self._guard.response_headers(origin, list(headers), answer.headers)
             return start_response(status, headers, exc_info)
 
         if not answer.permit:
@@ -94,39 +91,10 @@ class RateLimitMiddleware:
             release()
             raise
 
-    def _deny(
-        self,
-        environ: Environ,
-        start_response: StartResponse,
-        key: str | None,
-        request: CorsRequest,
-        denial: Denial,
-    ) -> Iterable[bytes]:
-        visitor = self._visitor_of(key)
-        if visitor.should_ask_for_denial(request):
-            self._ask_app(_preflight_of(environ), key, request)
-        start_response(_status_line(denial.status), visitor.denial_headers(request, denial.headers))
+    def _deny(self, start: StartResponse, origin: str | None, denial: Denial) -> Iterable[bytes]:
+        headers = self._guard.denial_headers(origin, list(denial.headers.items()))
+        start(f"{denial.status:d} {denial.status.phrase}", headers)
         return [denial.body]
-
-    def _ask_app(self, preflight: Environ, key: str | None, request: CorsRequest) -> Head:
-        head = NO_RESPONSE
-
-        def start(status: str, headers: Headers, exc_info: object = None) -> Any:
-            nonlocal head
-            head = Head(int(status[:3]), list(headers))
-            return lambda _: None
-
-        visitor = self._visitor_of(key)
-        # A preflight that fails is repeated as a request that counts, and raises its error then.
-        with visitor.asking(), suppress(Exception):
-            body = self.app(preflight, start)
-            try:
-                next(iter(body), None)  # A generator starts its response only when it is read.
-            finally:
-                if hasattr(body, "close"):
-                    body.close()
-        visitor.note(request, head)
-        return head
 
 
 class _ClosingBody:
@@ -150,24 +118,6 @@ class _ClosingBody:
             on_close()
 
 
-def _value(option: object, environ: Environ) -> Any:
-    return option(environ) if callable(option) else option
-
-
 def _variable_of(header: str) -> str:
     name = header.upper().replace("-", "_")
     return name if name in ("CONTENT_LENGTH", "CONTENT_TYPE") else f"HTTP_{name}"
-
-
-def _preflight_of(environ: Environ) -> Environ:
-    private = {_variable_of(name) for name in PRIVATE_HEADERS}
-    return {name: value for name, value in environ.items() if name not in private} | {
-        "REQUEST_METHOD": "OPTIONS",
-        "HTTP_ACCESS_CONTROL_REQUEST_METHOD": environ["REQUEST_METHOD"],
-        "QUERY_STRING": "",
-        "wsgi.input": BytesIO(),
-    }
-
-
-def _status_line(status: int) -> str:
-    return f"{status:d} {responses.get(status, 'OK')}"
