@@ -25,6 +25,8 @@ interface Debt {
   readonly atMs: number
   /** The level contains no use from before this time, so earlier faults do not excuse an admission. */
   readonly fromMs: number
+  /** The time of the last penalty. The largest debt of any bucket drains from then on. */
+  readonly penalisedMs: number
 }
 
 /**
@@ -46,18 +48,25 @@ export function debtsStay(boundOf: BoundOf): Oracle {
       const debts = new Map<ReferenceKey, Debt>()
       const allowances = new Allowances(world, boundOf)
       let mayLoseCounts = false
-      const keep = (key: ReferenceKey, policy: LimitPolicy, level: number, fromMs: number) => {
+      const keep = (
+        key: ReferenceKey,
+        policy: LimitPolicy,
+        level: number,
+        { fromMs, penalisedMs }: Pick<Debt, 'fromMs' | 'penalisedMs'>,
+      ) => {
         const drained = countRetentionMs(policy, gossipIntervalMs) * ratePerMs(policy)
-        const levelMax = policy.burst + Math.min(drained, DEBT_BURSTS_MAX * policy.burst)
-        if (level <= policy.burst) debts.delete(key)
-        else debts.set(key, { policy, level: Math.min(level, levelMax), atMs: world.nowMs, fromMs })
+        const paid = (world.nowMs - penalisedMs) * ratePerMs(policy)
+        const owedMax = Math.min(drained - paid, DEBT_BURSTS_MAX * policy.burst)
+        const kept = Math.min(level, policy.burst + owedMax)
+        if (kept <= policy.burst) debts.delete(key)
+        else debts.set(key, { policy, level: kept, atMs: world.nowMs, fromMs, penalisedMs })
       }
       const changeLimits = (key: ReferenceKey, policies: readonly LimitPolicy[]) => {
         const [debt, policy] = [debts.get(key), bucketOf(policies)]
         debts.delete(key)
         if (!debt || !policy || ratePerMs(policy) > ratePerMs(debt.policy)) return
         const level = levelAt(debt, world.nowMs)
-        keep(key, policy, Math.min(level, policy.burst + level - debt.policy.burst), debt.fromMs)
+        keep(key, policy, Math.min(level, policy.burst + level - debt.policy.burst), debt)
       }
       const check = (key: ReferenceKey, debt: Debt, entry: Admission) => {
         const { policy } = debt
@@ -103,8 +112,9 @@ export function debtsStay(boundOf: BoundOf): Oracle {
             debt === undefined || (entry.action === 'penalise' && debt.fromMs < recent.fromMs)
           const level = isNew ? admitted : levelAt(debt, entry.atMs)
           const { fromMs } = isNew ? recent : debt
-          if (entry.action === 'penalise') keep(key, policy, level + entry.cost, fromMs)
-          else if (entry.action === 'refund') keep(key, policy, level - entry.cost, fromMs)
+          if (entry.action === 'penalise')
+            keep(key, policy, level + entry.cost, { fromMs, penalisedMs: world.nowMs })
+          else if (entry.action === 'refund' && debt) keep(key, policy, level - entry.cost, debt)
           else if (entry.action === 'reset') debts.delete(key)
         },
         onAdmission(entry) {
