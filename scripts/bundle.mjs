@@ -52,8 +52,9 @@ const forNode = {
   cwd: root,
   platform: 'node',
   tsconfig: false,
-  // Native code stays a package. Both are optional.
-  external: ['@resvg/resvg-js', 'msgpackr-extract'],
+  // Native code stays a package. Both are optional. The wrappers of rate-limiter-flexible accept only
+  // classes of the application's own copy.
+  external: ['@resvg/resvg-js', 'msgpackr-extract', 'rate-limiter-flexible'],
   // Otherwise each module begins with a comment, which makes the npm package 23 kB larger.
   experimental: { attachDebugInfo: 'none' },
   write: false,

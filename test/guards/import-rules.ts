@@ -53,6 +53,11 @@ const RESERVED: readonly { what: RegExp; importers: RegExp; reason: string }[] =
     reason: 'only src/protocols/http/ imports more than types of Fastify',
   },
   {
+    what: /^rate-limiter-flexible(\/|$)/,
+    importers: /^src\/sdk\/stores\/rate-limiter-flexible\.ts$/,
+    reason: 'only applications that use its store have rate-limiter-flexible',
+  },
+  {
     what: /^prom-client(\/|$)/,
     importers: /^src\/telemetry\/metrics\//,
     reason: 'only src/telemetry/metrics/ imports prom-client',
@@ -137,7 +142,7 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
   },
   {
     files: /^src\/sdk\/stores\//,
-    allowed: ['src/sdk/', 'src/base/options/assert-options.ts'],
+    allowed: ['src/sdk/', 'src/base/options/assert-options.ts', 'rate-limiter-flexible'],
     reason: "the stores run in other people's programs, so they load no package and no node",
   },
   {

@@ -1,5 +1,7 @@
 import time
+from collections import Counter
 from contextlib import closing
+from typing import Any
 
 import pytest
 from limits import parse
@@ -105,3 +107,38 @@ def test_raises_if_the_node_has_no_room(
 def test_refuses_an_invalid_uri(uri: str) -> None:
     with pytest.raises(ConfigurationError):
         storage_from_string(uri)
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize("consistency", ["degraded", "partitioned"])
+@pytest.mark.parametrize("has_counts", [True, False])
+@pytest.mark.parametrize(("limit", "share"), [(1, 1), (9, 3)])
+def test_a_new_user_passes_until_a_share_is_used_up(
+    node: ScriptedNode, strategy: str, consistency: str, has_counts: bool, limit: int, share: int
+) -> None:
+    counts: Counter[str] = Counter()
+
+    def with_a_third(check: dict[str, Any]) -> list[bytes]:
+        key, cost = check["key"], check["cost"]
+        allowed = 3 * counts[key] + min(limit, 3 * cost) <= limit
+        counts[key] += cost if allowed else 0
+        fields = {
+            "limit": limit,
+            "remaining": max(0, limit // 3 - counts[key]),
+            "resetMs": 60_000 if counts[key] else 0,
+            "used": counts[key] if has_counts and check.get("usage") else None,
+        }
+        return [decision(allowed, consistency=consistency, **fields)]
+
+    node.respond = with_a_third
+    storage = WeirStorage(uri_of(node))
+    limiter, item = STRATEGIES[strategy](storage), parse(f"{limit}/year")
+    with closing(storage.storage):
+        for hits in range(share):
+            known = hits if has_counts else 0
+            assert limiter.get_window_stats(item, "a").remaining == limit - known
+            assert limiter.test(item, "a")
+            assert limiter.hit(item, "a")
+        assert not limiter.test(item, "a")
+        assert not limiter.hit(item, "a")
+        assert storage.incr(item.key_for("b"), item.get_expiry()) == 1

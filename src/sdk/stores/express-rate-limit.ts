@@ -1,7 +1,13 @@
-import type { NodeAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import type { ClientOptions } from '../client/create-client.ts'
-import { type CounterNames, type SharedClient, StoreClient, windowMsOf } from './store-client.ts'
+import {
+  type CounterNames,
+  firstHitWindow,
+  HITS_MAX,
+  type SharedClient,
+  StoreClient,
+  windowMsOf,
+} from './store-client.ts'
 
 /**
  * A client, or the options of `createClient`. `onFailure` is `closed` by default: the store then
@@ -15,12 +21,6 @@ export interface Hits {
   totalHits: number
   resetTime: Date
 }
-
-/**
- * express-rate-limit compares the count with its limit, which a store does not know. So the store
- * counts under a limit that no key reaches. All numbers up to 16 divide it: see `hitsOf`.
- */
-const HITS_MAX = 720_720_000
 
 /** A store for express-rate-limit: `rateLimit({ store: new WeirStore({ url }) })`. */
 export class WeirStore {
@@ -47,8 +47,7 @@ export class WeirStore {
   /** express-rate-limit calls it with its options. */
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMsOf(windowMs)
-    const rate = `${HITS_MAX}/${this.#windowMs}ms`
-    this.#limits = [{ rate, algorithm: 'fixed-window', opens: 'first-hit' }]
+    this.#limits = firstHitWindow(HITS_MAX, windowMs)
     if (!this.#hasOwnPrefix) this.prefix = `rl:${this.#windowMs}:`
   }
 
@@ -80,7 +79,7 @@ export class WeirStore {
   }
 
   async #count(key: string, cost: number): Promise<Hits | undefined> {
-    const check = this.#checkOf(key, cost)
+    const check = Object.assign(this.#checkOf(key, cost), { usage: true })
     await this.#client.changesOf(check.key)
     const answer = await this.#client.check(check)
     if (answer === undefined) return undefined
@@ -88,7 +87,7 @@ export class WeirStore {
     if (!answer.allowed) {
       return { totalHits: HITS_MAX, resetTime: new Date(Date.now() + answer.retryAfterMs) }
     }
-    const totalHits = hitsOf(answer)
+    const totalHits = this.#client.usedAfter(check, answer)
     return totalHits > 0
       ? { totalHits, resetTime: new Date(Date.now() + answer.resetMs) }
       : undefined
@@ -106,15 +105,4 @@ export class WeirStore {
     }
     return { rule: this.#client.rule, key: `${this.prefix}${key}`, cost, limits }
   }
-}
-
-/**
- * In a network split, a hit takes several tokens, such as 3 on a side with a third of the nodes, and
- * `remaining` says how many more hits fit. Nearly all tokens are free, so the quotient is the price
- * of a hit. The result counts each hit at that price, which gives the side its share of the limit.
- */
-function hitsOf({ limit, remaining, consistency }: NodeAnswer): number {
-  const isShare = consistency === 'partitioned' && limit === HITS_MAX
-  const price = isShare ? Math.floor(limit / Math.max(1, remaining)) : 1
-  return limit - price * remaining
 }

@@ -1,7 +1,13 @@
 import type { Decided } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
 import type { ClientOptions } from '../client/create-client.ts'
-import { type CounterNames, type SharedClient, StoreClient, windowMsOf } from './store-client.ts'
+import {
+  type CounterNames,
+  firstHitWindow,
+  type SharedClient,
+  StoreClient,
+  windowMsOf,
+} from './store-client.ts'
 
 /** A client, or the options of `createClient`. */
 export type WeirThrottlerStorageOptions = CounterNames & (SharedClient | ClientOptions)
@@ -54,14 +60,16 @@ export class WeirThrottlerStorage {
     const keyOf = (kind: string) => `${this.#prefix}${kind}:${throttler}:${key}`
     const hits = { rule, key: keyOf('hits'), cost: 1, limits: hitLimits(limit, ttlMs) }
     const block =
-      blockMs > 0 ? { rule, key: keyOf('block'), cost: 0, limits: blockLimits(blockMs) } : undefined
+      blockMs > 0
+        ? { rule, key: keyOf('block'), cost: 0, limits: firstHitWindow(1, blockMs) }
+        : undefined
 
     await this.#client.changesOf(hits.key)
     const answer = await this.#client.check(block === undefined ? hits : { all: [hits, block] })
     const timeToExpire = seconds(windowMsOf(ttlMs))
     if (answer === undefined) return allowed(1, timeToExpire)
     const [counted = answer, blocked] = answer.steps ?? []
-    if (answer.allowed) return allowed(counted.limit - counted.remaining, timeToExpire)
+    if (answer.allowed) return allowed(await this.#hitsAfter(hits, counted), timeToExpire)
 
     let waitMs = blocked?.allowed === false ? blocked.retryAfterMs : counted.retryAfterMs
     if (block !== undefined && blocked?.allowed === true && isExceeded(counted)) {
@@ -77,6 +85,17 @@ export class WeirThrottlerStorage {
   /** NestJS calls it. It closes the connections, unless the client belongs to the application. */
   onApplicationShutdown(): Promise<void> {
     return this.#client.close()
+  }
+
+  /**
+   * The `remaining` of a share does not say the hits, so a second call reads them. With `usage`, the
+   * check itself would take its hit after it has read the block, and miss one that starts in between.
+   */
+  async #hitsAfter(hits: Step, { consistency, limit, remaining }: Decided): Promise<number> {
+    if (consistency !== 'degraded' && consistency !== 'partitioned') return limit - remaining
+    // The hit is admitted, whatever happens to this call.
+    const read = await this.#client.check({ ...hits, cost: 0, usage: true }).catch(() => undefined)
+    return Math.max(1, Math.min(limit, read?.used ?? 1))
   }
 
   /** The hits return only when the block is in force, so that no request can use them earlier. */
@@ -98,10 +117,6 @@ function hitLimits(limit: number, ttlMs: number): Step['limits'] {
     return [{ algorithm: 'concurrency', count, expires: `${periodMs}ms` }]
   }
   return [{ rate: `${Math.min(count, slidingMax)}/${periodMs}ms`, algorithm: 'sliding-window' }]
-}
-
-function blockLimits(blockMs: number): Step['limits'] {
-  return [{ rate: `1/${windowMsOf(blockMs)}ms`, algorithm: 'fixed-window', opens: 'first-hit' }]
 }
 
 /**

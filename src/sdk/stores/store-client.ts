@@ -1,6 +1,6 @@
 import { assertOptions } from '../../base/options/assert-options.ts'
-import type { NodeAnswer } from '../client/answer.ts'
-import type { Check, JointClient, StepsCheck } from '../client/client.ts'
+import type { Decided, NodeAnswer } from '../client/answer.ts'
+import type { Check, JointClient, Step, StepsCheck } from '../client/client.ts'
 import { type ClientOptions, createClient } from '../client/create-client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import { reportUnlogged } from '../guard/reports.ts'
@@ -30,6 +30,20 @@ export function windowMsOf(ms: number): number {
   return Math.min(Math.ceil(ms), WINDOW_MS_MAX)
 }
 
+/**
+ * Some libraries compare the count with their limit themselves. Their stores count under this limit,
+ * which no key reaches. `weir explain` knows it, and gives no verdict for such keys.
+ */
+export const HITS_MAX = 720_720_000
+
+/** A window that opens with its first hit. */
+export function firstHitWindow(count: number, ms: number): Step['limits'] {
+  return [{ rate: `${count}/${windowMsOf(ms)}ms`, algorithm: 'fixed-window', opens: 'first-hit' }]
+}
+
+/** The keys that a store counts itself. A further one replaces the oldest. */
+const OWN_COUNTS_MAX = 10_000
+
 /** All stores of a process report a problem once a minute. */
 const warnings = new Warnings()
 
@@ -57,6 +71,7 @@ export class StoreClient {
   readonly #ownClient: JointClient | undefined
   /** The running changes by key. The deadline of the client ends each one. */
   readonly #changes = new Map<string, Promise<unknown>>()
+  readonly #ownCounts = new Map<string, { used: number; readonly endMs: number }>()
 
   /** @throws Error for an invalid option. `store` names what the options belong to. */
   constructor(store: string, options: CounterNames & (SharedClient | ClientOptions)) {
@@ -73,11 +88,11 @@ export class StoreClient {
   }
 
   /**
-   * Returns undefined if the limiter fails and the client has `onFailure: 'open'`.
+   * Returns undefined if the limiter fails, the client has `onFailure: 'open'`, and `mayFailOpen`.
    *
    * @throws Error for any other failure, and for a check that the node rejects.
    */
-  async check(check: Check | StepsCheck): Promise<NodeAnswer | undefined> {
+  async check(check: Check | StepsCheck, mayFailOpen = true): Promise<NodeAnswer | undefined> {
     const answer = await this.#client.check(check).catch((error: unknown) => {
       throw publicError(this.#withRemedy(error), warnings)
     })
@@ -86,9 +101,40 @@ export class StoreClient {
       throw new UnavailableError('overloaded', 'The node has no room for more keys: raise keysMax.')
     }
     const { code, detail } = answer.failure
-    if (!answer.allowed) throw new UnavailableError(code, detail)
+    if (!answer.allowed || !mayFailOpen) throw new UnavailableError(code, detail)
     reportUnlogged(answer, warnings)
     return undefined
+  }
+
+  /**
+   * What a key has used after an admitted check with `usage`. Call it once for each answer.
+   * `remaining` does not say that: in a split or beside a late owner, it describes only a share.
+   *
+   * A side of a large cluster may have no node with the counts of a key. Then this process counts.
+   */
+  usedAfter({ key, cost = 1 }: Step, answer: Decided): number {
+    if (answer.used !== undefined) return answer.used
+    if (answer.consistency === 'exact') return answer.limit - answer.remaining
+    const counts = this.#ownCounts
+    let count = counts.get(key)
+    if (count === undefined || count.endMs <= Date.now() || answer.resetMs === 0) {
+      counts.delete(key)
+      if (cost === 0) return 0
+      if (counts.size >= OWN_COUNTS_MAX) counts.delete(counts.keys().next().value as string)
+      count = { used: 0, endMs: Date.now() + answer.resetMs }
+      counts.set(key, count)
+    }
+    count.used += cost
+    return count.used
+  }
+
+  /** @throws Error unless a node has executed it. */
+  async refund(check: Check): Promise<void> {
+    this.#lowerOwnCount(check)
+    const { failure } = await this.#client.refund(check).catch((error: unknown) => {
+      throw publicError(this.#withRemedy(error), warnings)
+    })
+    if (failure !== undefined) throw new UnavailableError(failure.code, failure.detail)
   }
 
   /**
@@ -96,6 +142,7 @@ export class StoreClient {
    * do not wait, and an unhandled error would end the process.
    */
   async adjust(action: 'refund' | 'penalty', check: Check): Promise<boolean> {
+    if (action === 'refund') this.#lowerOwnCount(check)
     const problem = await this.#client[action](check).then(
       ({ failure }) => failure?.detail,
       (error: unknown) => String(this.#withRemedy(error)),
@@ -126,6 +173,13 @@ export class StoreClient {
   async close(): Promise<void> {
     await Promise.all(this.#changes.values())
     await this.#ownClient?.close()
+  }
+
+  #lowerOwnCount({ key, cost = 1 }: Check): void {
+    const count = this.#ownCounts.get(key)
+    if (count === undefined) return
+    count.used -= cost
+    if (count.used <= 0) this.#ownCounts.delete(key)
   }
 
   /** A node does not know which kind of rule is missing. */

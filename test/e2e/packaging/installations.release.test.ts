@@ -80,6 +80,7 @@ describe.each([
   beforeAll(() => {
     mkdirSync(project)
     writeFileSync(join(project, 'package.json'), '{ "private": true }')
+    run(project, 'npm', 'install', 'rate-limiter-flexible@11')
     expect(install(project)).not.toContain('EBADENGINE')
   }, 900_000)
 

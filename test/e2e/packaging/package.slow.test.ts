@@ -4,6 +4,7 @@ import nodeModule from 'node:module'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { brokenLinks } from '../../guards/manual-rules.ts'
+import { example as pageExample } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../../support/temporary-folder.ts'
@@ -19,6 +20,7 @@ const TYPED_PACKAGES = [
   'ipaddr.js',
   'pino',
   'prom-client',
+  'rate-limiter-flexible',
   'structured-headers',
 ]
 
@@ -42,6 +44,7 @@ beforeAll(() => {
   const tarball = join(project, `weir-${manifest.version}.tgz`)
   execFileSync('tar', ['-xzf', tarball, '-C', installed, '--strip-components=1'])
   link('@types/node')
+  link('rate-limiter-flexible')
   write('package.json', '{ "type": "module" }')
 })
 
@@ -114,6 +117,29 @@ describe('the packed package', () => {
     const { status, stdout } = node(['--input-type=commonjs', '--eval', program])
     expect(status).toBe(0)
     expect(Number(stdout)).toBeGreaterThan(0)
+  })
+
+  test("runs the example for rate-limiter-flexible with the application's own copy", () => {
+    const socket = `unix:${join(project, 'flexible.sock')}`
+    const rules = [{ name: 'limits', limits: 'unlimited', limits_from_request: true }]
+    const code = pageExample('docs/reference/integrations/rate-limiter-flexible.md', 'ts').replace(
+      "'http://127.0.0.1:8080'",
+      `'${socket}', deadlineMs: ${PATIENCE_MS}`,
+    )
+    write('login.mts', code)
+    write('login.cts', code)
+    expect(compiled('login.mts', 'login.cts').stdout).toBe('')
+    const program = `import { createNode } from 'weir'
+      const node = await createNode({ rules: ${JSON.stringify(rules)} })
+      await node.listen('${socket}')
+      for (const file of ['./login.mjs', './login.cjs']) {
+        const { secondsToWait } = await import(file)
+        for (let turn = 0; turn < 6; turn++) console.log(await secondsToWait(file))
+      }
+      await node.close()`
+    const flags = ['--no-experimental-require-module', '--input-type=module']
+    const { stdout, stderr } = node([...flags, '--eval', program])
+    expect(stdout, stderr).toBe('0\n0\n0\n0\n0\n900\n'.repeat(2))
   })
 
   test('type-checks in a strict program', () => {

@@ -8,7 +8,7 @@ import ssl
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, unquote
 
@@ -58,9 +58,25 @@ class _Window(NamedTuple):
         return min(int(-(-cost * COST_MAX // self.amount)), COST_MAX)
 
     def used(self, answer: Answer) -> int:
+        """What the whole key has used. 0 if the answer describes only a share."""
+        if answer.used is not None:
+            left = max(0, (answer.limit or 0) - answer.used)
+        elif _is_share(answer):
+            return 0
+        else:
+            left = answer.remaining or 0
         # An operator can give a key more than its amount.
-        tokens = max(0, self.tokens - (answer.remaining or 0))
+        tokens = max(0, self.tokens - left)
         return tokens and tokens * self.amount // self.tokens
+
+    def occupied(self, answer: Answer) -> int:
+        """Like `used`, but all of the amount if the node would refuse a hit.
+
+        Otherwise `test()` would pass forever on a side of a split that counts no further hits.
+        A key without hits has no reset time, and its first hit fits into any share.
+        """
+        is_full = not answer.allowed or (answer.remaining == 0 and answer.reset_ms)
+        return self.amount if is_full else self.used(answer)
 
 
 class WeirStorage(Storage, MovingWindowSupport):
@@ -117,10 +133,15 @@ class WeirStorage(Storage, MovingWindowSupport):
         try:
             answer = self._take(window, amount)
             if answer is not None and answer.allowed:
-                return window.used(answer)
+                if not _is_share(answer):
+                    return window.used(answer)
+                # Asking for the usage with each hit would slow down a healthy cluster.
+                with suppress(RequestError, UnavailableError):
+                    answer = self._read(window)
+                return max(min(amount, window.amount), window.used(answer))
             # In `limits`, a refused hit counts, too. So it uses up what is left of the window.
             left = window.tokens if answer is None else answer.remaining
-            if left and (answer is None or answer.reason == "over_limit"):
+            if left and (answer is None or answer.reason in ("over_limit", "partition_share")):
                 self._call(self.storage.penalty, window, left)
         except RequestError:
             return self._memory.incr(key, expiry, amount=amount)
@@ -129,7 +150,7 @@ class WeirStorage(Storage, MovingWindowSupport):
     def get(self, key: str) -> int:
         window = _fixed_window(key)
         try:
-            return window.used(self._call(self.storage.check, window, 0))
+            return window.occupied(self._read(window))
         except RequestError:
             return self._memory.get(key)
 
@@ -153,8 +174,8 @@ class WeirStorage(Storage, MovingWindowSupport):
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         window = _moving_window(key, limit, expiry)
         try:
-            answer = self._call(self.storage.check, window, 0)
-            used = window.used(answer)
+            answer = self._read(window)
+            used = window.occupied(answer)
             if used == 0:
                 return time.time(), 0
             is_full = used > 1 and answer.remaining == 0
@@ -221,6 +242,9 @@ class WeirStorage(Storage, MovingWindowSupport):
             self._call(self.storage.refund, window, 1)
         return _time_in(answer.retry_after_ms)
 
+    def _read(self, window: _Window) -> Answer:
+        return self._call(partial(self.storage.check, usage=True), window, 0)
+
     def _take(self, window: _Window, cost: int) -> Answer | None:
         """None if the cost is above the limit."""
         if cost > window.amount >= COST_MAX:
@@ -258,6 +282,10 @@ class WeirStorage(Storage, MovingWindowSupport):
             remedy = "Change this limit, or upgrade the nodes if they are older than this package."
         effect = f"Weir rejects {subject}, so each process counts it alone"
         self._warn(error.code, f"{effect} ({error.code}): {error.detail.rstrip('.')}. {remedy}")
+
+
+def _is_share(answer: Answer) -> bool:
+    return answer.body.get("consistency") in ("degraded", "partitioned")
 
 
 def _is_above_limit(error: RequestError, cost: int) -> bool:

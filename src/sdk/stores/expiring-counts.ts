@@ -1,0 +1,247 @@
+import type { Decided } from '../client/answer.ts'
+import type { Step } from '../client/client.ts'
+import { firstHitWindow, HITS_MAX, type StoreClient, windowMsOf } from './store-client.ts'
+
+/** The count of a key, and the time until it expires. That is infinite if it never does. */
+export interface Count {
+  readonly points: number
+  readonly leftMs: number
+}
+
+/** Read for each call, because applications can change them. Durations are seconds. */
+interface Settings {
+  readonly points: number
+  readonly duration: number
+  readonly blockDuration: number
+}
+
+/** Where a count is. It expires `lengthMs` after its window has opened. */
+interface Place {
+  readonly key: string
+  readonly lengthMs: number
+  readonly windowMs: number
+  /** Tokens that are no points. They keep a window with 0 points open. */
+  readonly extra: 0 | 1
+}
+
+interface Entry extends Count {
+  readonly place: Place
+  readonly tokens: number
+  /** Weir itself refuses the key, for example by an override. */
+  readonly isRefused: boolean
+}
+
+interface KeyState {
+  readonly counter: Entry
+  /** The running ones. The first has precedence over the counter. */
+  readonly blocks: readonly Entry[]
+}
+
+/** The largest count of a window. */
+export const COUNT_MAX = 2 ** 32 - 1
+const FOREVER = Number.POSITIVE_INFINITY
+/** The window of a block outlasts it, so that a hit in its last moment opens no new one. */
+const MARGIN_MS = 2_000
+const WRITES_MAX = 3
+
+/**
+ * Counts whose expiry can be set, as in Redis. A window of a node has a fixed length, and its readers
+ * must know that length. So a key has up to four windows:
+ *
+ *     points:KEY         the usual count, for `duration`
+ *     block:WINDOW:KEY   a count that was set for `blockDuration`
+ *     set:WINDOW:KEY     a count that was set for any other time
+ *     length:KEY         that time, as a number of tokens: see `tokensOfLength`
+ *
+ * Both kinds of set counts are called blocks here. A key that has had none needs one call for a hit.
+ */
+export class ExpiringCounts {
+  readonly #client: StoreClient
+  readonly #settings: Settings
+
+  constructor(client: StoreClient, settings: Settings) {
+    this.#client = client
+    this.#settings = settings
+  }
+
+  async get(key: string): Promise<Count | undefined> {
+    await this.#client.changesOf(key)
+    return currentOf(await this.#read(key, 0, true))
+  }
+
+  /** A key without a count gets one for `ms`, or with 0 forever. */
+  async add(key: string, points: number, ms: number): Promise<Count> {
+    if (ms !== this.#settings.duration * 1_000 && (await this.get(key)) === undefined) {
+      return this.#inOrder(key, async () => {
+        const state = await this.#read(key)
+        return currentOf(state) ? this.#add(key, points) : this.#set(key, points, ms, state)
+      })
+    }
+    await this.#client.changesOf(key)
+    return this.#add(key, points)
+  }
+
+  /** The count stops at 0. */
+  subtract(key: string, points: number): Promise<Count> {
+    return this.#inOrder(key, async () => {
+      const state = await this.#read(key)
+      const entry = currentOf(state) ?? state.counter
+      const returned = Math.min(points, entry.points)
+      await this.#refund(entry.place, returned)
+      return { points: entry.points - returned, leftMs: entry.leftMs }
+    })
+  }
+
+  /** Replaces the count by one that lasts for `ms`, or with 0 forever. */
+  set(key: string, points: number, ms: number): Promise<Count> {
+    return this.#inOrder(key, async () => this.#set(key, points, ms, await this.#read(key)))
+  }
+
+  /** Returns whether the key had a count. */
+  delete(key: string): Promise<boolean> {
+    return this.#inOrder(key, async () => {
+      const state = await this.#read(key)
+      await Promise.all([state.counter, ...state.blocks].map(({ place }) => this.#refund(place)))
+      return currentOf(state) !== undefined
+    })
+  }
+
+  async #inOrder<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
+    const result = Promise.resolve(this.#client.changesOf(key)).then(work)
+    await this.#client.change(key, result)
+    return result
+  }
+
+  async #add(key: string, points: number): Promise<Count> {
+    const { counter, blocks } = await this.#read(key, points, true)
+    const [block] = blocks
+    if (block === undefined) return counter
+    // After a block, the key has all its points.
+    if (counter.leftMs > block.leftMs) await this.#refund(counter.place, points)
+    const [raised] = await this.#take(block.place, points, [], true)
+    if (raised.isRefused || raised.tokens > block.tokens) return raised
+    // Another process has just removed the block. These points must not start a new one.
+    await this.#refund(block.place, points)
+    return { points: block.points + points, leftMs: block.leftMs }
+  }
+
+  async #set(key: string, points: number, ms: number, state: KeyState): Promise<Count> {
+    const isUsual = ms > 0 && ms === this.#settings.blockDuration * 1_000
+    const lengthMs = isUsual ? ms : lengthOfTokens(tokensOfLength(ms))
+    const place = blockPlace(isUsual ? 'block' : 'set', key, lengthMs)
+    // The counter refuses the key while one block replaces another.
+    const missing = Math.max(0, points - state.counter.points)
+    const [counter, former] = await this.#take(state.counter.place, missing, [place])
+    if (former?.tokens !== 0) await this.#refund(place)
+    const block = await this.#write(place, points + place.extra)
+    if (!isUsual) await this.#writeLength(key, lengthMs)
+    const replaced = state.blocks.filter((other) => other.place.key !== place.key)
+    if (counter.leftMs > block.leftMs) replaced.push(counter)
+    await Promise.all(replaced.map((entry) => this.#refund(entry.place)))
+    return block
+  }
+
+  /** A process that finds another length mixed with its own writes again. */
+  async #writeLength(key: string, lengthMs: number): Promise<void> {
+    const place = counterPlace('length', key, FOREVER)
+    let [{ tokens }] = await this.#take(place, 0)
+    for (let writes = 0; tokens === 0 || lengthOfTokens(tokens) !== lengthMs; writes++) {
+      if (writes === WRITES_MAX) {
+        throw new Error('Other processes set this key for other durations: repeat the call.')
+      }
+      if (tokens > 0) await this.#refund(place)
+      tokens = (await this.#write(place, tokensOfLength(lengthMs))).tokens
+    }
+  }
+
+  async #write(place: Place, tokens: number): Promise<Entry> {
+    const [entry] = await this.#take(place, tokens)
+    if (!entry.isRefused) return entry
+    throw new Error(
+      'Weir refuses to set this key: check the overrides and on_partition of the rule.',
+    )
+  }
+
+  /** Also adds `points` to the counter. */
+  async #read(key: string, points = 0, mayFailOpen = false): Promise<KeyState> {
+    const { duration, blockDuration } = this.#settings
+    const others = [counterPlace('length', key, FOREVER)]
+    if (blockDuration > 0) others.push(blockPlace('block', key, blockDuration * 1_000))
+    const place = counterPlace('points', key, duration * 1_000 || FOREVER)
+    const [counter, length, ...blocks] = await this.#take(place, points, others, mayFailOpen)
+    if (length !== undefined && length.tokens > 0) {
+      const other = blockPlace('set', key, lengthOfTokens(length.tokens))
+      blocks.unshift(...(await this.#take(other, 0, [], mayFailOpen)))
+    }
+    return { counter, blocks: blocks.filter(({ tokens, leftMs }) => tokens > 0 && leftMs > 0) }
+  }
+
+  /** Takes tokens at one place, and reads the others in the same call. */
+  async #take(first: Place, cost: number, others: readonly Place[] = [], mayFailOpen = false) {
+    const places = [first, ...others]
+    const all = places.map((place) => this.#stepOf(place, place === first ? cost : 0))
+    // A node asks the first of the longest windows last. That must not be the counter, or a hit could
+    // miss a block that starts in between.
+    const answer = await this.#client.check({ all: all.toReversed(), usage: true }, mayFailOpen)
+    return places.map((place, index): Entry => {
+      const step = all[index] as Step & { readonly cost: number }
+      const own: Decided | undefined = answer?.steps?.at(-1 - index) ?? answer
+      const isRefused = answer?.allowed === false
+      const counted = own && !isRefused ? this.#client.usedAfter(step, own) : own?.used
+      const tokens = counted ?? (isRefused ? 0 : step.cost)
+      if (isRefused && place === first) {
+        // The key seems to have been above its limit before, so the library starts no block.
+        const points = Math.max(tokens, this.#settings.points + 1) + cost
+        return { place, tokens, points, leftMs: answer.retryAfterMs, isRefused }
+      }
+      const ageMs = own && tokens > 0 ? place.windowMs - own.resetMs : 0
+      const leftMs = Math.max(0, place.lengthMs - ageMs)
+      return { place, tokens, points: Math.max(0, tokens - place.extra), leftMs, isRefused }
+    }) as [Entry, ...Entry[]]
+  }
+
+  async #refund(place: Place, tokens = COUNT_MAX): Promise<void> {
+    if (tokens > 0) await this.#client.refund(this.#stepOf(place, tokens))
+  }
+
+  #stepOf({ key, windowMs }: Place, tokens: number): Step {
+    // A side with a hundredth of the nodes must still have room for all points.
+    const count = this.#settings.points * 100 < HITS_MAX ? HITS_MAX : COUNT_MAX
+    const limits = firstHitWindow(count, windowMs)
+    return { rule: this.#client.rule, key, cost: Math.min(tokens, count), limits }
+  }
+}
+
+function currentOf({ counter, blocks }: KeyState): Entry | undefined {
+  return blocks[0] ?? (counter.points > 0 ? counter : undefined)
+}
+
+function counterPlace(kind: string, key: string, lengthMs: number): Place {
+  return { key: `${kind}:${key}`, lengthMs, windowMs: windowMsOf(lengthMs), extra: 0 }
+}
+
+/** A rule has at most 64 different windows. Those of blocks are powers of two, so 28 serve all. */
+function blockPlace(kind: string, key: string, lengthMs: number): Place {
+  const windowMs = windowMsOf(1_000 * 2 ** Math.ceil(Math.log2((lengthMs + MARGIN_MS) / 1_000)))
+  return { key: `${kind}:${windowMs / 1_000}:${key}`, lengthMs, windowMs, extra: 1 }
+}
+
+const UNITS_MS = [1_000, 60_000, 3_600_000, 86_400_000]
+const AMOUNTS = 2 ** 12
+const WRITE_TOKENS = 2 ** 20
+
+/**
+ * A length is an amount of the smallest unit in which it fits, and 0 is forever. Tokens add up if two
+ * processes write at once, or a late owner and its fallback. So each write includes `WRITE_TOKENS`,
+ * by which a reader knows the number of writes.
+ */
+function tokensOfLength(ms: number): number {
+  const unit = UNITS_MS.findIndex((unitMs) => Math.ceil(ms / unitMs) < AMOUNTS)
+  if (!(ms > 0) || unit < 0) return WRITE_TOKENS
+  return WRITE_TOKENS + unit * AMOUNTS + Math.ceil(ms / (UNITS_MS[unit] as number))
+}
+
+function lengthOfTokens(tokens: number): number {
+  const code = Math.ceil((tokens % WRITE_TOKENS) / Math.floor(tokens / WRITE_TOKENS))
+  return code === 0 ? FOREVER : (code % AMOUNTS) * (UNITS_MS[Math.floor(code / AMOUNTS)] ?? 0) || 0
+}

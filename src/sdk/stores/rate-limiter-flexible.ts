@@ -1,0 +1,123 @@
+import { RateLimiterRedis, RateLimiterRes } from 'rate-limiter-flexible'
+import type { ClientOptions } from '../client/create-client.ts'
+import { COUNT_MAX, type Count, ExpiringCounts } from './expiring-counts.ts'
+import { type CounterNames, type SharedClient, StoreClient } from './store-client.ts'
+
+type RedisOptions = ConstructorParameters<typeof RateLimiterRedis>[0]
+type OwnClient = Omit<ClientOptions, 'onFailure'> & Partial<Pick<ClientOptions, 'onFailure'>>
+
+/**
+ * The options of `RateLimiterRedis`, with a client of Weir or the options of `createClient`.
+ * `onFailure` is `closed` by default: calls then fail as with Redis, and `insuranceLimiter` applies.
+ */
+export type RateLimiterWeirOptions = Omit<RedisOptions, 'storeClient' | 'customIncrTtlLuaScript'> &
+  Pick<CounterNames, 'rule'> &
+  (
+    | { readonly storeClient: SharedClient['client'] }
+    | ((SharedClient | OwnClient) & { readonly storeClient?: unknown })
+  )
+
+/** The library reads these options, or they only describe Redis. */
+const LIBRARY_OPTIONS = new Set([
+  'points',
+  'duration',
+  'keyPrefix',
+  'blockDuration',
+  'blockOnConsumed',
+  'execEvenly',
+  'execEvenlyMinDelayMs',
+  'inMemoryBlockOnConsumed',
+  'inMemoryBlockDuration',
+  'insuranceLimiter',
+  'storeClient',
+  'storeType',
+  'dbName',
+  'tableName',
+  'tableCreated',
+  'rejectIfRedisNotReady',
+  'useRedisPackage',
+  'useRedis3AndLowerPackage',
+])
+
+/**
+ * Replaces `RateLimiterRedis` of rate-limiter-flexible: `new RateLimiterWeir({ url, points, duration })`.
+ *
+ * The library still decides. This class has the four methods by which it reaches any of its stores.
+ */
+export class RateLimiterWeir extends RateLimiterRedis {
+  readonly #client: StoreClient
+  readonly #counts: ExpiringCounts
+
+  /** @throws Error for an invalid option. */
+  constructor(options: RateLimiterWeirOptions) {
+    super({ ...options, storeClient: {} })
+    if (this.points > POINTS_MAX) {
+      throw new Error(`RateLimiterWeir: "points" is above ${POINTS_MAX}: count in a larger unit`)
+    }
+    this.#client = new StoreClient('RateLimiterWeir', clientOptionsOf(options))
+    this.#counts = new ExpiringCounts(this.#client, this)
+  }
+
+  /** Closes the connections, unless the client belongs to the application. */
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+
+  protected async _upsert(
+    key: string | number,
+    change: number | string,
+    ms: number,
+    replaces = false,
+  ): Promise<Count> {
+    const points = Number(change)
+    if (!Number.isInteger(points)) {
+      throw new Error(`RateLimiterWeir: points ${change}: must be a whole number`)
+    }
+    if (replaces) return this.#counts.set(`${key}`, Math.max(0, points), ms)
+    return points < 0
+      ? this.#counts.subtract(`${key}`, -points)
+      : this.#counts.add(`${key}`, points, ms)
+  }
+
+  protected async _get(key: string | number): Promise<Count | null> {
+    return (await this.#counts.get(`${key}`)) ?? null
+  }
+
+  protected _delete(key: string | number): Promise<boolean> {
+    return this.#counts.delete(`${key}`)
+  }
+
+  protected _getRateLimiterRes(
+    _key: string,
+    change: number,
+    { points, leftMs }: Count,
+  ): RateLimiterRes {
+    const msBeforeNext = Number.isFinite(leftMs) ? leftMs : -1
+    return new RateLimiterRes(
+      Math.max(0, this.points - points),
+      msBeforeNext,
+      points,
+      points === change,
+    )
+  }
+}
+
+/** A blocked key has one point more, and one token that is no point. */
+const POINTS_MAX = COUNT_MAX - 2
+
+function clientOptionsOf(options: RateLimiterWeirOptions): SharedClient | ClientOptions {
+  const own: object = Object.fromEntries(
+    Object.entries(options).filter(([name]) => !LIBRARY_OPTIONS.has(name)),
+  )
+  if ('prefix' in own) throw new Error('RateLimiterWeir: unknown option "prefix": use "keyPrefix"')
+  if ('client' in own) return own as SharedClient
+  if ('url' in own) {
+    const given = own as OwnClient
+    return { ...given, onFailure: given.onFailure ?? 'closed' }
+  }
+  const client = options.storeClient as SharedClient['client'] | undefined
+  if (typeof client?.refund === 'function') return { ...own, client }
+  throw new Error(
+    'RateLimiterWeir: missing option "url": set the address of a node in place of the client of Redis',
+  )
+}

@@ -1,0 +1,145 @@
+import type { RateLimiterRes } from 'rate-limiter-flexible'
+import { describe, expect, test } from 'vitest'
+import type { Check, NodeAnswer, StepsCheck } from '../../../src/sdk/client/index.ts'
+import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
+import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.ts'
+import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
+import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { virtualClient } from './virtual-client.ts'
+
+const HOUR_MS = 3_600_000
+const RULE = { name: 'limits', limits: 'unlimited', limits_from_request: true }
+
+type Hit = (key: string) => Promise<{ passes: boolean; hits: number }>
+
+const STORES: Record<string, (client: SharedClient['client'], limit: number) => Hit> = {
+  'express-rate-limit'(client, limit) {
+    const store = new WeirStore({ client })
+    store.init({ windowMs: HOUR_MS })
+    return async (key) => {
+      const { totalHits } = await store.increment(key)
+      return { passes: totalHits <= limit, hits: totalHits }
+    }
+  },
+  NestJS(client, limit) {
+    const storage = new WeirThrottlerStorage({ client })
+    return async (key) => {
+      const { isBlocked, totalHits } = await storage.increment(key, HOUR_MS, limit, HOUR_MS, 'a')
+      return { passes: !isBlocked, hits: totalHits }
+    }
+  },
+  'rate-limiter-flexible'(client, points) {
+    const limiter = new RateLimiterWeir({ client, points, duration: 3_600, blockDuration: 600 })
+    return (key) =>
+      limiter.consume(key).then(
+        ({ consumedPoints }) => ({ passes: true, hits: consumedPoints }),
+        (refusal: RateLimiterRes) => {
+          if (refusal instanceof Error) throw refusal
+          return { passes: false, hits: refusal.consumedPoints }
+        },
+      )
+  },
+}
+
+const late = async (cluster: MemoryCluster) => cluster.setLatency(1, 150)
+async function split(cluster: MemoryCluster) {
+  cluster.setCut(0, true)
+  await cluster.pause(5_000)
+}
+
+describe.each([
+  { state: 'a late owner', nodes: 3, fault: late, seen: 'degraded' },
+  { state: 'a split', nodes: 3, fault: split, seen: 'partitioned' },
+  { state: 'a split of a large cluster', nodes: 10, fault: split, seen: 'no counts' },
+  { state: 'overshoot', nodes: 3, overshoot: 5, seen: 'bounded' },
+  { state: 'overshoot and a split', nodes: 3, overshoot: 5, fault: split, seen: 'partitioned' },
+])('with $state', ({ nodes, overshoot, fault, seen }) => {
+  async function start() {
+    const rules = [overshoot ? { ...RULE, overshoot } : RULE]
+    const cluster = await MemoryCluster.start(nodes, { version: 1, rules })
+    await fault?.(cluster)
+    const real = virtualClient(cluster, 0)
+    const states = new Set<string>()
+    const check = async (one: Check | StepsCheck) => {
+      const answer = (await real.check(Object.assign({ timeoutMs: 150 }, one))) as NodeAnswer
+      states.add(answer.consistency).add(answer.usage ? 'counts' : 'no counts')
+      return answer
+    }
+    return { cluster, states, client: { ...real, check } }
+  }
+  const users = (name: string | number) => Array.from({ length: 12 }, (_, at) => `${name}-${at}`)
+
+  test.each(Object.entries(STORES))(
+    '%s admits new users, and none above the limit',
+    async (name, open) => {
+      const { cluster, states, client } = await start()
+      for (const limit of [5, 1]) {
+        const hit = open(client, limit)
+        const round = () => cluster.until(Promise.all(users(limit).map(hit)))
+        expect(await round()).toEqual(Array(12).fill({ passes: true, hits: 1 }))
+        // Only NestJS lets the nodes decide, so the rule grants it the overshoot.
+        const hitsMax = limit + (name === 'NestJS' ? (overshoot ?? 0) : 0)
+        for (let hits = 1; hits < hitsMax; hits++) await round()
+        expect((await round()).filter(({ passes }) => passes)).toEqual([])
+      }
+      expect(states).toContain(seen)
+    },
+  )
+
+  test('the check of CL.THROTTLE admits new users once', async () => {
+    const { cluster, client } = await start()
+    const passes = async (key: string) =>
+      (await client.check({ rule: 'limits', key, limits: [{ rate: '1/h', burst: 1 }] })).allowed
+    const round = () => cluster.until(Promise.all(users('cell').map(passes)))
+    expect(await round()).not.toContain(false)
+    expect(await round()).not.toContain(true)
+  })
+
+  test('a block that rate-limiter-flexible sets meanwhile lasts for its time', async () => {
+    const { cluster, client } = await start()
+    const limiter = new RateLimiterWeir({ client, points: 5, duration: 1 })
+    const read = () => cluster.until(Promise.all(users('a').map((key) => limiter.get(key))))
+    await cluster.until(Promise.all(users('a').map((key) => limiter.block(key, 8))))
+    // A late owner answers the reads again, because its fallback may lack counts.
+    cluster.setLatency(1, 1)
+    await cluster.pause(5_000)
+    expect((await read()).map((state) => state?.remainingPoints)).toEqual(Array(12).fill(0))
+    await cluster.pause(4_000)
+    expect(await read()).toEqual(Array(12).fill(null))
+  })
+})
+
+test.each([0, 1, 2])('a block that three processes set at once outlasts node %i', async (index) => {
+  const cluster = await MemoryCluster.start(3, { version: 1, rules: [RULE] })
+  const at = (node: number) =>
+    new RateLimiterWeir({ client: virtualClient(cluster, node % 3), points: 5, duration: 1 })
+  await cluster.until(Promise.all([0, 1, 2].map((node) => at(node).block('ann', 10))))
+  await cluster.pause(1_000)
+  cluster.kill(index)
+  await cluster.pause(8_000)
+  expect(await cluster.until(at(index + 1).get('ann'))).toMatchObject({ remainingPoints: 0 })
+  await cluster.pause(2_000)
+  expect(await cluster.until(at(index + 1).get('ann'))).toBeNull()
+})
+
+test.each([
+  [3_600, 10],
+  [3_600, 7_200],
+  [0, 10],
+])(
+  'five points pass in a flood with a duration of %i s and a block of %i s',
+  async (duration, blockDuration) => {
+    const cluster = await MemoryCluster.start(3, { version: 1, rules: [RULE] })
+    const options = { points: 5, duration, blockDuration }
+    const limiters = [0, 1, 2].map(
+      (at) => new RateLimiterWeir({ client: virtualClient(cluster, at), ...options }),
+    )
+    const hits: Promise<unknown>[] = []
+    for (let turn = 0; turn < 40; turn++) {
+      hits.push(...limiters.map((limiter) => limiter.consume('ann').catch(() => false)))
+      await cluster.pause(1)
+    }
+    expect((await cluster.until(Promise.all(hits))).filter(Boolean)).toHaveLength(5)
+  },
+)
