@@ -101,8 +101,6 @@ describe.each([
     const limiter = new RateLimiterWeir({ client, points: 5, duration: 1 })
     const read = () => cluster.until(Promise.all(users('a').map((key) => limiter.get(key))))
     await cluster.until(Promise.all(users('a').map((key) => limiter.block(key, 8))))
-    // A late owner answers the reads again, because its fallback may lack counts.
-    cluster.setLatency(1, 1)
     await cluster.pause(5_000)
     expect((await read()).map((state) => state?.remainingPoints)).toEqual(Array(12).fill(0))
     await cluster.pause(4_000)

@@ -1,4 +1,5 @@
 import { countedLevel } from '../algorithms/counted-level.ts'
+import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/limit-change.ts'
 import { hasDebts, type TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
@@ -11,6 +12,7 @@ import type { KeyStore } from '../store/key-store.ts'
 export interface LevelsBeforeMerge {
   readonly level: number
   readonly replicatedLevel: number
+  readonly bucketMs: number
 }
 
 export function levelsBeforeMerge(
@@ -22,6 +24,7 @@ export function levelsBeforeMerge(
   return {
     level: store.level(key, limit, nowMs),
     replicatedLevel: store.replicatedLevel(key, limit, nowMs),
+    bucketMs: store.bucketTimeMs(key, limit),
   }
 }
 
@@ -57,6 +60,27 @@ export function applyRemoteAdmissions(
   const byTokens = before.level + weight * tokens * tokenUnits
   const raised = Math.ceil(Math.min(byTokens, Math.max(byFold, folded)))
   store.setLevel(key, limit, Math.min(raised, Math.max(before.level, debtUnitsMax)), nowMs)
+}
+
+/**
+ * A credit that arrives before its admission can empty a window that opens on its first hit. The admission,
+ * which was counted in `slice`, opens it again. This moves the start back to that slice: otherwise
+ * `countedLevel` would take the tokens for those of the previous window.
+ */
+export function reopenWindow(
+  { store, row }: TableRow,
+  index: number,
+  slice: number,
+  before: LevelsBeforeMerge,
+  nowMs: number,
+): void {
+  const limit = store.limits[index] as Limit
+  if (!limit.algorithm.opensOnFirstHit || before.level > 0) return
+  const openedMs = Math.min(nowMs, (slice + 1) * limit.sliceMs)
+  // Tokens of a window that has ended must not shorten the next one.
+  if (openedMs < before.bucketMs || nowMs >= before.bucketMs + limit.policy.rate.periodMs) return
+  const level = store.level(row, index, nowMs)
+  if (level > 0) setWindow(limit, store, row, index, level, { openedMs, usedMs: openedMs })
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   applyRemoteCredits,
   applyUseElsewhere,
   levelsBeforeMerge,
+  reopenWindow,
 } from './bucket-correction.ts'
 import { mergeDates } from './merge-dates.ts'
 import { OverlappingEntries } from './overlapping-entries.ts'
@@ -284,8 +285,16 @@ export class CountsMerger {
       if (!hasNewCounts(store, row, index, first + skip, entries, start + skip, cursor)) continue
       const before = isActing ? levelsBeforeMerge(store, key, index, nowMs) : undefined
       let tokens = 0
+      let newest = first
       for (let offset = skip; offset < n; offset++) {
-        tokens += store.raiseCount(row, index, first + offset, entries[start + offset] as number)
+        const added = store.raiseCount(
+          row,
+          index,
+          first + offset,
+          entries[start + offset] as number,
+        )
+        if (added > 0) newest = first + offset
+        tokens += added
       }
       this.#result.raised += 1
       most = Math.max(most, tokens)
@@ -294,6 +303,7 @@ export class CountsMerger {
       if (isCredit) applyRemoteCredits(store, key, index, tokens, before, nowMs)
       else if (isOfHolder) applyAdmissionsOfHolders(store, key, index, tokens, before, nowMs)
       else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)
+      if (!isCredit) reopenWindow({ store, row: key }, index, newest, before, nowMs)
     }
     return most
   }
