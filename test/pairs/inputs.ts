@@ -123,7 +123,7 @@ export const HTTP: Meanings = {
   '/api/v1/cluster/join': 'on_partition',
   ...alike('selection', ['rule', 'key', 'keys', 'key_hash', 'name', 'checks']),
   ...alike('selection', ['method', 'path', 'host', 'ip', 'headers', 'domain']),
-  ...alike('description', ['/v1/usage', 'usage', 'explain', 'compare', 'reason']),
+  ...alike('description', ['/v1/usage', 'usage', 'includeBlocked', 'explain', 'compare', 'reason']),
   ...alike('reservations', ['forMs', 'reservation', 'costs']),
   ...alike('adapt', ['requests', 'latencyMs', 'count', 'errors', 'order', 'for']),
   ...alike('on_partition', ['node', 'address']),
