@@ -177,20 +177,20 @@ func TestAPreflightHasTheKeyThatTheBlockOfANetworkMatches(t *testing.T) {
 	}
 }
 
-func TestOnlyACheckWithAKeyCanFailAPreflight(t *testing.T) {
+func TestTheBlockOfAnAddressAppliesToAPreflightWithInvalidLimits(t *testing.T) {
 	client := newClient(t, Options{URLs: []string{serve(t, func(w http.ResponseWriter, _ *http.Request, body string) {
-		if strings.Contains(body, "unknown") {
-			http.Error(w, `{"code":"unknown_rule","detail":"x"}`, 400)
-		} else {
+		switch {
+		case strings.Contains(body, "limits"):
+			http.Error(w, `{"code":"invalid_limits","detail":"x"}`, 400)
+		case strings.Contains(body, "192.0.2.1"):
 			fmt.Fprint(w, `{"allowed":false,"reason":"blocked"}`)
+		default:
+			fmt.Fprint(w, allowed)
 		}
 	})}})
-	for want, checks := range map[int][]Check{
-		200: {{Rule: "unknown"}}, 429: {{Rule: "unknown"}, {Rule: "a", Key: "ada", Limits: []Limit{{"rate": "unknown"}}}}, 500: {{Rule: "unknown", Key: "ada"}},
-	} {
-		if got := sendPreflight(client, "192.0.2.1:1234", checks...); got != want {
-			t.Errorf("%+v: got %d", checks, got)
-		}
+	invalid := Check{Rule: "b", Key: "ada", Limits: []Limit{{"rate": "/m"}}}
+	if got := sendPreflight(client, "192.0.2.1:1234", Check{Rule: "a"}, invalid); got != 429 {
+		t.Errorf("got %d", got)
 	}
 }
 

@@ -30,37 +30,38 @@ func isPreflight(r *http.Request) bool {
 }
 
 // checkPreflight checks with cost 0, and then counts the preflight in this process.
-func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Request) (Decision, error) {
+func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Request) Decision {
 	address, hasAddress := AddressKey(r.RemoteAddr)
 	if !hasAddress {
 		address = "preflight"
 	}
-	var all, keyed []Check
+	var all, plain, keyless []Check
 	for _, check := range request.Checks {
 		check.Cost, check.MaxWait = Tokens(0), 0
 		if key, ok := keyOf(r, check); ok && key != "" {
 			check.Key = key
-			keyed = append(keyed, Check{Rule: check.Rule, Key: key, Cost: check.Cost})
 		} else {
-			// A browser does not send the headers that identify the user, so the rest of the check may be invalid.
 			check = Check{Rule: check.Rule, Key: address, Cost: check.Cost}
+			keyless = append(keyless, check)
 		}
 		if !slices.ContainsFunc(all, check.sharesCount) {
-			all = append(all, check)
+			all, plain = append(all, check), append(plain, Check{Rule: check.Rule, Key: check.Key, Cost: check.Cost})
 		}
 	}
 	decision, err := l.client.CheckAll(ctx, Request{Checks: all, Usage: request.Usage})
-	// Missing headers must not fail a preflight. The request that follows reports any other error.
-	if err != nil && len(keyed) == 0 {
-		decision, err = Decision{Answer: Answer{Allowed: true, Rule: all[0].Rule, Reason: "key_missing"}}, nil
-	} else if err != nil {
-		decision, err = l.client.CheckAll(ctx, Request{Checks: keyed, Usage: request.Usage})
+	// A preflight lacks the headers from which applications get descriptors and limits.
+	if err != nil {
+		decision, err = l.client.CheckAll(ctx, Request{Checks: plain, Usage: request.Usage})
+	}
+	// The request that follows reports any other error.
+	if err != nil {
+		decision = Decision{Answer: Answer{Allowed: true, Rule: all[0].Rule, Reason: "fallback_open"}}
 	}
 	if !decision.Allowed {
-		return decision, err
+		return decision
 	}
 	rule, wait := l.preflights.take(all, time.Now(), func(check Check) float64 {
-		if _, hasPermits := l.rulesWithPermits.Load(check.Rule); hasPermits || !slices.ContainsFunc(keyed, check.sharesCount) {
+		if _, hasPermits := l.rulesWithPermits.Load(check.Rule); hasPermits || slices.ContainsFunc(keyless, check.sharesCount) {
 			return sharedAllowance
 		}
 		return allowanceOf(check.Rule, decision.Header.Get("RateLimit-Policy"))
@@ -69,7 +70,7 @@ func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Req
 		l.warnOnce(ctx, &l.warnedOfPreflights, "weir: a client sends too many preflights, and gets 429: put the CORS handler before the limit", "rule", rule)
 		decision = Decision{Answer: Answer{Rule: rule, Reason: "over_limit", RetryAfter: wait}}
 	}
-	return decision, nil
+	return decision
 }
 
 func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.Key == other.Key }

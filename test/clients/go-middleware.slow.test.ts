@@ -23,6 +23,8 @@ interface Scenario {
     key?: string | null
     origin?: string
     preflight?: boolean
+    body?: string
+    headers?: Record<string, string>
     times?: number
     status: number
     runs: number
@@ -86,12 +88,13 @@ test.for(shared.scenarios)('$name', async (scenario) => {
     if (key === null && status === 400) continue
     const method = preflight ? 'OPTIONS' : (request.method ?? 'POST')
     const headers = {
-      ...(key !== null && { 'x-key': prefix + key }),
+      ...request.headers,
+      ...(key !== null && { 'x-key': key && prefix + key }),
       ...(origin && { origin: origin === 'same' ? url : origin }),
       ...(preflight && { 'access-control-request-method': 'POST' }),
     }
     for (let sent = 0; sent < times; sent++) {
-      const response = await fetch(url + path, { method, headers })
+      const response = await fetch(url + path, { method, headers, body: request.body ?? null })
       expect(response.status, await response.text()).toBe(status)
       expectFields(response, request)
     }

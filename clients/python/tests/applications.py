@@ -64,7 +64,7 @@ def setting(url: str, on_failure: str = "closed") -> Any:
 
 def key_of(request: Any) -> Any:
     if isinstance(request, dict) and "headers" in request:
-        return dict(request["headers"]).get(b"x-key", b"").decode() or None
+        return {name: text.decode() for name, text in request["headers"]}.get(b"x-key")
     return getattr(request, "META", request).get("HTTP_X_KEY")
 
 
@@ -125,8 +125,9 @@ def api_view(handler: Any, *throttles: Any, **more: Any) -> Any:
 def call(kind: str, app: Any, method: str = "POST", route: str = "/", **fields: str) -> Reply:
     if "wsgi" in kind:
         address = {"REMOTE_ADDR": "192.0.2.1"}
+        body = bytes(int(fields.get("content-length", 0)))
         got = Client(app).open(
-            route, method=method, headers=fields, environ_base=address, buffered=True
+            route, method=method, headers=fields, data=body, environ_base=address, buffered=True
         )
         return Reply(got.status_code, {name.lower(): text for name, text in got.headers})
     connection = Connection(method, route, **fields)

@@ -181,10 +181,3 @@ def test_names_a_wrong_option(wrong: Any) -> None:
         rate_limit("api", origins=[wrong])
     with pytest.raises(ValueError, match="on_failure must be"):
         rate_limit("api", on_failure=wrong)
-
-
-def test_a_request_with_a_body_is_no_preflight(node: ScriptedNode) -> None:
-    with closing(AsyncClient(node.url, on_failure="closed")) as client:
-        send = sender_of(asgi.RateLimitMiddleware(HTMLResponse(), client, "a", key=lambda _: None))
-        assert send("OPTIONS", "/", PREFLIGHT).status == 200
-        assert send("OPTIONS", "/", PREFLIGHT | {"content-length": "9"}).status == 400

@@ -87,8 +87,10 @@ def fields_of(step: Any, prefix: str) -> dict[str, str]:
         "x-key": key and prefix + key,
         "origin": "http://localhost" if origin == "same" else origin,
         "access-control-request-method": step.get("preflight") and "POST",
+        "content-length": step.get("body") and str(len(step["body"])),
+        **step.get("headers", {}),
     }
-    return {name: text for name, text in fields.items() if text}
+    return {name: text for name, text in fields.items() if text is not None}
 
 
 def matches(text: str | None, expected: object) -> bool:

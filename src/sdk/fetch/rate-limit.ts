@@ -1,7 +1,6 @@
 import { descriptorTexts } from '../../base/descriptor-values.ts'
 import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
-import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import { addressKey, fittingKey } from '../client/keys.ts'
@@ -17,7 +16,7 @@ import {
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
-import { keylessStep, Preflights } from '../guard/preflights.ts'
+import { isBrowserPreflight, keylessStep, Preflights } from '../guard/preflights.ts'
 import { reportRejection, reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
 import { UnreportedPermits } from '../guard/unreported-permits.ts'
@@ -110,16 +109,16 @@ class FetchGuard {
     assertCount(count)
     if ((await this.#options.skip?.(request)) === true) return handler(undefined)
     const header = (name: string) => request.headers.get(name) ?? undefined
-    const isCors = isPreflight({ method: request.method, header })
+    const isCors = isBrowserPreflight({ method: request.method, header })
     const { rule, cost, onMissingKey } = this.#options
     const check = await this.#checkOf(request, context, isCors ? 0 : cost)
-    if (check !== undefined) {
-      if (isCors) return this.#preflight(request, withFittingKey(check), handler)
+    if (!isCors) {
+      if (check === undefined) return this.#withoutKey(request, handler)
       return this.#limit({ request, check, count }, handler, context)
     }
-    if (!isCors) return this.#withoutKey(request, handler)
-    if (onMissingKey === 'skip') return handler(undefined)
-    return this.#preflight(request, keylessStep(rule, addressKey(context.address)), handler)
+    if (check === undefined && onMissingKey === 'skip') return handler(undefined)
+    const step = check?.key ? withFittingKey(check) : keylessStep(rule, addressKey(context.address))
+    return this.#preflight(request, step, handler)
   }
 
   async #preflight(request: Request, check: Check, handler: Handler): Promise<Response> {

@@ -1,4 +1,5 @@
 import { problem } from '../../protocols/server/problem.ts'
+import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { Denial } from './denial.ts'
@@ -15,9 +16,15 @@ const KEYS_MAX = 10_000
 /** The rule, quota and window of an item of `RateLimit-Policy`, such as `"login/2";q=30;w=3600`. */
 const POLICY = /"([^"]*?)(?:\/\w+)?";q=(\d+);w=(\d+)/g
 
+/** A browser sends no body with a preflight, so a request that has one counts like any other. */
+export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): boolean {
+  const { header } = request
+  return isPreflight(request) && !Number(header('content-length')) && !header('transfer-encoding')
+}
+
 const keylessSteps = new WeakSet<Step>()
 
-/** For a preflight without its key: browsers add no API key to it. */
+/** For a preflight whose key is missing or empty: browsers add no API key to it. */
 export function keylessStep(rule: string, addressKey = 'preflight'): Step {
   const step = { rule, key: addressKey, cost: 0 }
   keylessSteps.add(step)

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { CLIENT_PREFIX, canonicalAddress } from '../../rules/matching/ip-address.ts'
-import { isPreflight } from '../../rules/matching/request-facts.ts'
+import { isBrowserPreflight } from '../guard/preflights.ts'
 import type { AddressedRequest } from './proxy-trust.ts'
 
 /**
@@ -34,9 +34,9 @@ export function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): bo
   return key === (ip ?? socket?.remoteAddress)
 }
 
-/** See `isPreflight`. */
+/** See `isBrowserPreflight`. */
 export function isPreflightRequest({ method, headers }: Partial<IncomingMessage>): boolean {
   if (headers?.origin === undefined) return false
   const header = (name: string) => headers[name]?.toString()
-  return isPreflight({ method, header })
+  return isBrowserPreflight({ method, header })
 }

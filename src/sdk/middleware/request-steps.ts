@@ -58,11 +58,12 @@ export class RequestSteps<Request extends object> {
     if (options === undefined) return steps
     const { rule, key: keyOf = clientNetworkKey } = options
     return whenKnown(keyOf(request), (key: string | undefined | null) => {
+      if ((key ?? '') === '' && isPreflightRequest(request)) {
+        const isSkipped = key !== '' && this.#skipsMissingKey
+        if (!isSkipped) steps.push(keylessStep(rule, clientNetworkKey(request)))
+        return this.#addFrom(index + 1, request, steps)
+      }
       if (key === undefined || key === null) {
-        if (isPreflightRequest(request)) {
-          if (!this.#skipsMissingKey) steps.push(keylessStep(rule, clientNetworkKey(request)))
-          return this.#addFrom(index + 1, request, steps)
-        }
         const isAddress = keyOf === clientNetworkKey
         this.#proxyTrust.warnWithoutAddress(request, rule, isAddress)
         if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)

@@ -19,6 +19,8 @@ export interface Sent {
   readonly key?: string | null
   readonly origin?: string
   readonly preflight?: boolean
+  readonly body?: string
+  readonly headers?: Record<string, string>
 }
 
 /** Returns the fields of the response. */
@@ -43,13 +45,16 @@ export async function startGuarded(
   onTestFinished(() => warn.mockRestore())
   const url = guard === 'weir/fetch' ? 'http://api.test' : await serve(guard, limits, handle)
   const call = guard === 'weir/fetch' ? fetchApp(limits, handle) : fetch
-  function send({ method = 'POST', path = '/', key = 'a', origin, preflight }: Sent) {
+  function send({ method = 'POST', path = '/', key = 'a', origin, preflight, ...more }: Sent) {
+    const { body = null } = more
     const headers = {
+      ...more.headers,
+      ...(body && { 'content-length': `${body.length}` }),
       ...(key !== null && { 'x-key': key }),
       ...(origin && { origin: origin === 'same' ? url : origin }),
       ...(preflight && { 'access-control-request-method': 'POST' }),
     }
-    return call(new Request(url + path, { method: preflight ? 'OPTIONS' : method, headers }))
+    return call(new Request(url + path, { method: preflight ? 'OPTIONS' : method, headers, body }))
   }
   return { send, handle, logged: (): string[] => warn.mock.calls.flat() }
 }

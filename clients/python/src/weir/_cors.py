@@ -33,7 +33,11 @@ class CorsRequest(NamedTuple):
             and header("content-length") in (None, "", "0")
             and header("transfer-encoding") is None
         )
-        return cls(None if origin.partition("://")[2] == header("host") else origin, is_preflight)
+        is_same = (
+            origin.partition("://")[2] == header("host")
+            or header("sec-fetch-site") == "same-origin"
+        )
+        return cls(None if is_same else origin, is_preflight)
 
 
 def allowance_of(policies: str) -> int:

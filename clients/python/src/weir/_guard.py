@@ -92,7 +92,7 @@ class Guard:
             key = (
                 (address or "") if self.key is self.address_of else await _value(self.key, request)
             )
-            if key is not None:
+            if key is not None and not (is_preflight and key == ""):
                 cost = 0 if is_preflight else self.cost and await _value(self.cost, request)
                 limits = self.limits and await _value(self.limits, request)
                 descriptors = self.descriptors and await _value(self.descriptors, request)
@@ -207,7 +207,7 @@ class Guard:
         if answer.delay_ms:
             advice = "wait for delay_ms of the answer in the handler"
             self._warn("delay", f'The rule "{self.rule}" delays requests: {advice}.')
-        if check.is_preflight and (answer.allowed or answer.reason == "key_missing"):
+        if check.is_preflight and answer.allowed:
             return self._count_preflight(check, answer)
         if answer.allowed:
             return None
