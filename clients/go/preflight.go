@@ -57,9 +57,12 @@ func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Req
 	if err != nil {
 		decision = Decision{Answer: Answer{Allowed: true, Rule: all[0].Rule, Reason: "fallback_open"}}
 	}
-	if !decision.Allowed {
+	// Only a block or a failure refuses a preflight. Without credentials, it may be in the wrong tier.
+	if !decision.Allowed && (decision.Failure != nil || isBlocked(decision.Answer) || slices.ContainsFunc(decision.Steps, isBlocked)) {
 		return decision
 	}
+	decision.Allowed, decision.RetryAfter = true, 0
+	decision.Header.Del("Retry-After")
 	rule, wait := l.preflights.take(all, time.Now(), func(check Check) float64 {
 		if _, hasPermits := l.rulesWithPermits.Load(check.Rule); hasPermits || slices.ContainsFunc(keyless, check.sharesCount) {
 			return sharedAllowance
@@ -72,6 +75,8 @@ func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Req
 	}
 	return decision
 }
+
+func isBlocked(answer Answer) bool { return answer.Reason == "blocked" }
 
 func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.Key == other.Key }
 

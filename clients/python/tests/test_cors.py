@@ -159,7 +159,8 @@ def test_a_preflight_passes_functions_that_need_credentials(
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_block_applies_to_a_preflight_with_invalid_limits(node: ScriptedNode, kind: str) -> None:
     rejection = response({"code": "invalid_limits", "detail": "No rate."}, 400)
-    node.respond = lambda check: [rejection if "limits" in check else decision(False)]
+    block = decision(False, reason="blocked")
+    node.respond = lambda check: [rejection if "limits" in check else block]
     limit = {"rule": "api", "limits": lambda _: [{"rate": "None/h"}]}
     with setting(node.url), application(kind, [limit], lambda _: (b"", {})) as app:
         assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 429

@@ -16,7 +16,13 @@ import {
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
-import { isBrowserPreflight, keylessStep, Preflights } from '../guard/preflights.ts'
+import {
+  isBrowserPreflight,
+  keylessStep,
+  Preflights,
+  preflightAnswer,
+  unlessItFails,
+} from '../guard/preflights.ts'
 import { reportRejection, reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
 import { UnreportedPermits } from '../guard/unreported-permits.ts'
@@ -107,18 +113,29 @@ class FetchGuard {
   async #respond(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
     const count = context.count ?? this.#options.count ?? 'all'
     assertCount(count)
-    if ((await this.#options.skip?.(request)) === true) return handler(undefined)
     const header = (name: string) => request.headers.get(name) ?? undefined
     const isCors = isBrowserPreflight({ method: request.method, header })
+    const skips = () => this.#options.skip?.(request)
+    if ((await (isCors ? unlessItFails(skips) : skips())) === true) return handler(undefined)
     const { rule, cost, onMissingKey } = this.#options
-    const check = await this.#checkOf(request, context, isCors ? 0 : cost)
+    if (this.#options.key === undefined && !('address' in context)) {
+      throw new Error(
+        'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
+      )
+    }
     if (!isCors) {
-      if (check === undefined) return this.#withoutKey(request, handler)
+      const key = await this.#keyOf(request, context)
+      if (key === undefined) return this.#withoutKey(request, handler)
+      const check = await this.#checkOf(request, key, cost)
       return this.#limit({ request, check, count }, handler, context)
     }
-    if (check === undefined && onMissingKey === 'skip') return handler(undefined)
-    const step = check?.key ? withFittingKey(check) : keylessStep(rule, addressKey(context.address))
-    return this.#preflight(request, step, handler)
+    const given = await unlessItFails(() => this.#keyOf(request, context))
+    if (given === undefined && onMissingKey === 'skip') return handler(undefined)
+    if (!given)
+      return this.#preflight(request, keylessStep(rule, addressKey(context.address)), handler)
+    const { key } = withFittingKey({ rule, key: given })
+    const check = await unlessItFails(() => this.#checkOf(request, key, 0))
+    return this.#preflight(request, check ?? keylessStep(rule, key), handler)
   }
 
   async #preflight(request: Request, check: Check, handler: Handler): Promise<Response> {
@@ -126,7 +143,7 @@ class FetchGuard {
     const given = await this.#preflights.ask([check], ([step = check]) =>
       client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
     )
-    const answer = given && this.#receive(request, given)
+    const answer = given && this.#receive(request, preflightAnswer(given))
     if (answer?.allowed === false) return this.#deny(request, denialOf(answer), answer)
     const denial = this.#preflights.admit([check], answer && policiesOf({ answer, headers: {} }))
     return denial === undefined ? handler(answer) : this.#deny(request, denial)
@@ -189,24 +206,20 @@ class FetchGuard {
   }
 
   /** Undefined if the request has no key. */
-  async #checkOf(
-    request: Request,
-    context: RequestContext,
-    cost: RateLimitOptions['cost'],
-  ): Promise<Check | undefined> {
-    const { rule, key: keyOf, descriptors, limits, usage } = this.#options
-    if (keyOf === undefined && !('address' in context)) {
-      throw new Error(
-        'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
-      )
-    }
+  async #keyOf(request: Request, context: RequestContext): Promise<string | undefined> {
+    const { key: keyOf } = this.#options
     const given = keyOf === undefined ? context.address : await keyOf(request)
     const ofAddress = given === context.address ? addressKey(given) : undefined
     const key = keyOf === undefined ? ofAddress : (ofAddress ?? given)
     if (key === undefined || key === null) return undefined
+    return typeof key === 'string' ? key : JSON.stringify(key)
+  }
+
+  async #checkOf(request: Request, key: string, cost: RateLimitOptions['cost']): Promise<Check> {
+    const { rule, descriptors, limits, usage } = this.#options
     return {
       rule,
-      key: typeof key === 'string' ? key : JSON.stringify(key),
+      key,
       cost: (typeof cost === 'function' ? await cost(request) : cost) ?? undefined,
       descriptors: descriptorTexts((await descriptors?.(request)) ?? undefined),
       limits: (typeof limits === 'function' ? await limits(request) : limits) ?? undefined,

@@ -3,6 +3,7 @@ import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { Denial } from './denial.ts'
+import type { LimitAnswer } from './limiter-result.ts'
 import { reportRejection } from './reports.ts'
 import type { WarningLog } from './warnings.ts'
 
@@ -24,11 +25,34 @@ export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): 
 
 const keylessSteps = new WeakSet<Step>()
 
-/** For a preflight whose key is missing or empty: browsers add no API key to it. */
-export function keylessStep(rule: string, addressKey = 'preflight'): Step {
-  const step = { rule, key: addressKey, cost: 0 }
+/** For a preflight that lacks its key, or what selects its limits: browsers add no API key to it. */
+export function keylessStep(rule: string, key = 'preflight'): Step {
+  const step = { rule, key, cost: 0 }
   keylessSteps.add(step)
   return step
+}
+
+/** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
+export function unlessItFails<Value>(
+  call: () => Value | Promise<Value>,
+): Value | undefined | Promise<Value | undefined> {
+  try {
+    const value = call()
+    const isPromise = typeof (value as Promise<Value> | undefined)?.then === 'function'
+    return isPromise ? Promise.resolve(value).catch(() => undefined) : value
+  } catch {
+    return undefined
+  }
+}
+
+/** Only a block or a failure refuses a preflight. Without credentials, it may be in the wrong tier. */
+export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Answer {
+  if (answer.allowed || answer.failure !== undefined) return answer
+  if ([answer, ...(answer.steps ?? [])].some(({ reason }) => reason === 'blocked')) return answer
+  const passed = { ...answer, allowed: true, retryAfterMs: 0 }
+  if (!('headers' in answer)) return passed
+  const { 'retry-after': _, ...headers } = answer.headers as Record<string, string>
+  return { ...passed, headers }
 }
 
 /**

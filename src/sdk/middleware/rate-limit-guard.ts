@@ -13,7 +13,7 @@ import {
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
-import { Preflights } from '../guard/preflights.ts'
+import { Preflights, preflightAnswer, unlessItFails } from '../guard/preflights.ts'
 import { reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
 import { type CountedRequest, usedTokens } from '../guard/used-tokens.ts'
@@ -120,7 +120,9 @@ export class RateLimitGuard<Request extends object> {
     if (this.#allowList.includes(request) && this.#proxyTrust.isClientAddress(request)) {
       return NOT_LIMITED
     }
-    return whenKnown(skip?.(request), (isSkipped) => {
+    const skips =
+      skip && isPreflightRequest(request) ? unlessItFails(() => skip(request)) : skip?.(request)
+    return whenKnown(skips, (isSkipped) => {
       if (isSkipped === true) return NOT_LIMITED
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
         if ('missingFor' in steps) return missingKeyDenial(steps.missingFor, steps.isAddress)
@@ -141,10 +143,11 @@ export class RateLimitGuard<Request extends object> {
     if (!isPreflightRequest(request)) return this.#check(request, prepared, response)
     const steps = stepsOf(prepared)
     const context = { traceparent: traceparentOf(request) }
+    const check = (asked: readonly Step[]) => this.#limiter.check(this.#checkOf(asked), context)
     const ask = () =>
-      this.#preflights.ask(steps, (asked) => this.#limiter.check(this.#checkOf(asked), context))
+      whenKnown(this.#preflights.ask(steps, check), (one) => one && forPreflight(one))
     return whenKnown(this.#withPlainAddresses(steps, ask), (given): GuardResult => {
-      const result = given && this.#receive(request, given)
+      const result = given && this.#receive(request, forPreflight(given))
       if (result?.answer.allowed === false) return limitDenial(result)
       return this.#preflights.admit(steps, result && policiesOf(result)) ?? NOT_LIMITED
     })
@@ -364,6 +367,10 @@ function traceparentOf({
   readonly headers?: IncomingHttpHeaders
 }): string | undefined {
   return typeof headers?.traceparent === 'string' ? headers.traceparent : undefined
+}
+
+function forPreflight(result: LimiterResult): LimiterResult {
+  return { ...result, answer: preflightAnswer(result.answer) }
 }
 
 function stepsOf(check: Check | StepsCheck): readonly Step[] {

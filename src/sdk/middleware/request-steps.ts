@@ -1,7 +1,7 @@
 import { descriptorTexts } from '../../base/descriptor-values.ts'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { Step } from '../client/client.ts'
-import { keylessStep } from '../guard/preflights.ts'
+import { keylessStep, unlessItFails } from '../guard/preflights.ts'
 import type { PlainAddresses } from './app-calls/plain-addresses.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
 import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
@@ -57,8 +57,10 @@ export class RequestSteps<Request extends object> {
     const options = this.#steps[index]
     if (options === undefined) return steps
     const { rule, key: keyOf = clientNetworkKey } = options
-    return whenKnown(keyOf(request), (key: string | undefined | null) => {
-      if ((key ?? '') === '' && isPreflightRequest(request)) {
+    const isPreflight = isPreflightRequest(request)
+    const given = isPreflight ? unlessItFails(() => keyOf(request)) : keyOf(request)
+    return whenKnown(given, (key: string | undefined | null) => {
+      if ((key ?? '') === '' && isPreflight) {
         const isSkipped = key !== '' && this.#skipsMissingKey
         if (!isSkipped) steps.push(keylessStep(rule, clientNetworkKey(request)))
         return this.#addFrom(index + 1, request, steps)
@@ -69,7 +71,11 @@ export class RequestSteps<Request extends object> {
         if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)
         return { missingFor: rule, isAddress }
       }
-      return whenKnown(this.#toStep(options, request, key), (step) => {
+      const built = isPreflight
+        ? unlessItFails(() => this.#toStep({ ...options, cost: 0 }, request, key))
+        : this.#toStep(options, request, key)
+      return whenKnown(built, (complete) => {
+        const step = complete ?? keylessStep(rule, normalizeKey(key, request))
         const address = isOwnAddress(key, request) ? canonicalAddress(key) : undefined
         if (address !== undefined) this.#addresses.note(step, address)
         steps.push(step)
@@ -79,8 +85,7 @@ export class RequestSteps<Request extends object> {
   }
 
   #toStep(options: StepOptions<Request>, request: Request, key: string): Awaitable<Step> {
-    const { rule, descriptors, limits } = options
-    const cost = isPreflightRequest(request) ? 0 : options.cost
+    const { rule, cost, descriptors, limits } = options
     const isAddress = options.key === undefined || key === (request as AddressedRequest).ip
     if (isAddress) this.#proxyTrust.isClientAddress(request)
     return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>

@@ -93,7 +93,7 @@ for module, names in modules.items():
         print(describe(f"{prefix}.{name}", names.get(name) or private[name]))
 everything = "".join(sources.values())
 print("options of the storage:", ", ".join(ast.literal_eval(modules["limits"]["_OPTIONS"].value)))
-print("the answer in the scope or environ:", found_in(everything, r'answer = \w+\[(".*")\] ='))
+print("the answer in the scope or environ:", found_in(everything, r'\w+\[(".*")\] = answer$'))
 print("logger:", found_in(everything, r'getLogger\("(.*)"\)'))
 extras = project.split("[project.optional-dependencies]")[1].split("\n[")[0]
 for extra in re.findall(r"^([\w-]+) = ", extras, re.MULTILINE):

@@ -67,6 +67,30 @@ test('a preflight is checked under all steps, also if two of one rule lack their
   expect(await app.preflight(null)).toEqual([429, null])
 })
 
+test('a block of one step refuses a preflight, also if another step has a longer wait', async () => {
+  const app = await start('Express 5', {
+    all: [{ rule: 'two' }, { rule: 'two', key: () => '127.0.0.1' }],
+  })
+  for (const cost of [2, 2]) await app.client.penalty({ rule: 'two', key: 'a', cost })
+  expect(await app.preflight('a')).toEqual([429, null])
+})
+
+describe.for(['Express 5', 'Fastify', 'weir/fetch'] as const)('%s', (guard) => {
+  const fail = () => {
+    throw new Error('no customer')
+  }
+
+  test.for(['skip', 'key', 'descriptors', 'limits'])(
+    'a preflight is checked if `%s` fails',
+    async (option) => {
+      const app = await start(guard, { rule: 'jobs', [option]: fail })
+      expect(await app.preflight('a')).toEqual([200, '1'])
+      const blocked = await start(guard, { rule: 'two', [option]: async () => fail() })
+      expect(await blocked.preflight('127.0.0.1')).toEqual([429, null])
+    },
+  )
+})
+
 describe('the allowance', () => {
   const POLICIES = '"user";q=6;w=3600, "team/1";q=10;w=1, "team/2";q=9000;w=86400'
 

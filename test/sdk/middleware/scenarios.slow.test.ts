@@ -46,7 +46,11 @@ function expectFields({ headers }: Response, fields: object): void {
 describe.for(GUARDS)('%s', (guard) => {
   test.for<Scenario>(shared.scenarios)('$name', async (scenario) => {
     const client = await clientOf(scenario)
-    const limits = scenario.limits.map((limit) => ({ client, ...limit }))
+    const limits = scenario.limits.map(({ descriptors, ...limit }) => ({
+      client,
+      ...limit,
+      ...(descriptors !== undefined && { descriptors: () => descriptors }),
+    }))
     const app = await startGuarded(guard, limits, scenario.appAllows)
     for (const { times = 1, status, runs, fields = {}, ...request } of scenario.requests) {
       app.handle.mockClear()

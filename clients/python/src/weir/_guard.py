@@ -5,7 +5,7 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from http import HTTPStatus
 from inspect import isawaitable
 from typing import Any, Literal, NamedTuple
@@ -125,6 +125,11 @@ class Guard:
             return Answer(True, "fallback_open", failure=Failure(outcome.code, outcome.detail))
         self.has_permits = self.has_permits or outcome.permit
         failure, is_open = outcome.failure, self.on_failure == "open"
+        if check.is_preflight and failure is None and outcome.reason != "blocked":
+            # Nothing else refuses a preflight. Without credentials, it may be in the wrong tier.
+            headers = dict(outcome.headers)
+            headers.pop("retry-after", None)
+            return replace(outcome, allowed=True, retry_after_ms=0, headers=headers)
         if failure is None or self.on_failure is None or outcome.allowed == is_open:
             return outcome
         text = f'Unlike its client, the limit "{self.rule}" fails {self.on_failure}'
