@@ -1,5 +1,5 @@
 # Envoy reports its usage to Weir, and enforces its share of each limit without a call.
-# Explained in docs/reference/integrations/envoy-quotas.md.
+# Explained in docs/applications/envoy-quotas.md.
 
 static_resources:
   listeners:

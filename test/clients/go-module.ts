@@ -22,10 +22,7 @@ export async function buildWithWeir(
   const replace =
     origin === undefined
       ? lineOf(commands, '../weir').replace('../weir', `'${repository}'`)
-      : example('docs/reference/integrations/go.md', 'sh', '-replace').replace(
-          'git.example.com/weir',
-          origin,
-        )
+      : example('docs/applications/go.md', 'sh', '-replace').replace('git.example.com/weir', origin)
   const lines = [
     'go mod init application',
     replace,

@@ -53,7 +53,7 @@ test('installs from a git URL', async ({ skip }) => {
   for (const words of ['init', 'add .', 'commit --no-gpg-sign -m Add']) {
     await runIn(folder, [...git, ...words.split(' ')])
   }
-  const command = example('docs/reference/integrations/python.md', 'sh', 'git+').trim()
+  const command = example('docs/applications/python.md', 'sh', 'git+').trim()
   await expectCommandToInstall(command.replace(/https:[^#]+/, `file://${folder}`))
 })
 

@@ -118,10 +118,7 @@ describe('answers of envoyproxy/ratelimit', () => {
   })
 
   test.each([...RLS_DEVIATIONS])('the reference explains the difference of %s', (_, reason) => {
-    const text = readFileSync(
-      new URL('../../docs/reference/integrations/envoy.md', import.meta.url),
-      'utf8',
-    )
+    const text = readFileSync(new URL('../../docs/applications/envoy.md', import.meta.url), 'utf8')
     expect(text).toContain(`| ${reason} |`)
   })
 })

@@ -1,7 +1,7 @@
 const ALL_QUOTAS = 'a call is refused if it exceeds all quotas, as in newer versions'
 const RETURNED = 'it gives hits back, as Envoy documents it'
 
-/** Cases with another answer than envoyproxy/ratelimit, as docs/reference/integrations/envoy.md explains them. */
+/** Cases with another answer than envoyproxy/ratelimit, as docs/applications/envoy.md explains them. */
 export const RLS_DEVIATIONS: ReadonlyMap<string, string> = new Map([
   ['quota-01', ALL_QUOTAS],
   ['quota-02', ALL_QUOTAS],

@@ -61,7 +61,7 @@ test.each([
 })
 
 test('the values of the manual for the admin API mount the file of its tokens', () => {
-  const settings = parse(example('docs/reference/operation/kubernetes.md', 'yaml', 'WEIR_ADMIN:'))
+  const settings = parse(example('docs/operation/kubernetes.md', 'yaml', 'WEIR_ADMIN:'))
   expect(isValid(settings) || isValid.errors).toBe(true)
   const variables = { ...settings.env, WEIR_RULES: 'a' }
   expect(loadConfiguration({ flags: {}, variables })).toMatchObject({

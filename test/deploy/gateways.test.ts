@@ -3,7 +3,7 @@ import { parse } from 'yaml'
 import { readGatewayRecipe } from '../support/proxies/gateway-recipe.ts'
 import { readRepositoryFile } from './read-file.ts'
 
-const manual = ['docs/applications/envoy.md', 'docs/reference/integrations/envoy.md']
+const manual = ['docs/applications/envoy.md', 'docs/applications/envoy.md']
   .map(readRepositoryFile)
   .join('')
 

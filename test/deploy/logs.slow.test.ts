@@ -15,7 +15,7 @@ const LINE = { level: 'info', event: 'started', msg: `it's "ready"` }
 const folder = mkdtempSync(join(tmpdir(), 'weir-logs-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-test('syslog-ng sends the log as docs/reference/operation/logs.md says', async ({ skip }) => {
+test('syslog-ng sends the log as docs/operation/logs.md says', async ({ skip }) => {
   // Installing it would replace the log service of this machine.
   const { status, stdout } = spawnSync('syslog-ng', ['--version'], { encoding: 'utf8' })
   if (status !== 0) return skip('syslog-ng is not on the path')
@@ -29,9 +29,7 @@ test('syslog-ng sends the log as docs/reference/operation/logs.md says', async (
   const port = await freePort()
   await once(server.listen(port, '127.0.0.1'), 'listening')
   const [, block = ''] =
-    /weir\.conf <<'END'\n(.*?)^END$/ms.exec(
-      readRepositoryFile('docs/reference/operation/logs.md'),
-    ) ?? []
+    /weir\.conf <<'END'\n(.*?)^END$/ms.exec(readRepositoryFile('docs/operation/logs.md')) ?? []
   const [log, config] = [join(folder, 'weir.log'), join(folder, 'syslog-ng.conf')]
   writeFileSync(log, `${JSON.stringify(LINE)}\n`)
   const source = `source s_src { file("${log}" program-override("weir") flags(no-parse)); };`

@@ -48,7 +48,7 @@ describe('Prometheus', () => {
     if (found !== true) return skip(found)
     const file = write('prometheus.yml', text)
     write('alerts.yml', readRepositoryFile('deploy/prometheus/alerts.yml'))
-    const manual = readRepositoryFile('docs/reference/operation/kubernetes.md')
+    const manual = readRepositoryFile('docs/operation/kubernetes.md')
     const [, job = ''] = /```yaml\n(scrape_configs:.*?)```/s.exec(manual) ?? []
     const kubernetes = write('kubernetes.yml', job)
     promtool('check', 'config', file, kubernetes)

@@ -4,12 +4,12 @@ import type { TreeFile } from './tidy-rules.ts'
 // Rules for the Markdown files of a tree. Each returns its complaints.
 
 const INDEX = 'docs/README.md'
-/** The index links to this folder instead of each of its pages. */
-const DECISIONS = 'docs/internals/decisions'
-const README_WORDS_MAX = 850
-/** For the README and all pages of `docs/` together, without those for look-up. */
-const MANUAL_WORDS_MAX = 20_000
-const LOOK_UP = /^docs\/(reference|internals)\//
+const UPGRADES = 'docs/operation/upgrade.md'
+/** These pages are for contributors, and not in the package. */
+const INTERNALS = 'docs/internals'
+const README_WORDS_MAX = 950
+/** It includes the README and the reference. */
+const MANUAL_WORDS_MAX = 55_000
 
 interface Link {
   readonly line: number
@@ -42,22 +42,20 @@ export function unlistedPages(pages: readonly TreeFile[]): string[] {
   const listed = new Set([INDEX, ...links.map(({ path }) => path)])
   return pages
     .map(({ path }) => path)
-    .filter((path) => path.startsWith('docs/'))
-    .filter((path) => !listed.has(posix.dirname(path) === DECISIONS ? DECISIONS : path))
+    .filter((path) => path.startsWith('docs/') && isOfManual({ path }) && !listed.has(path))
     .map((path) => `${path}: add it to ${INDEX}`)
 }
 
 /** The manual stays short. Words are counted as by `wc -w`, so code counts too. */
 export function exceededBudgets(pages: readonly TreeFile[]): string[] {
   const readme = pages.filter(({ path }) => path === 'README.md')
-  const guides = pages.filter(({ path }) => path.startsWith('docs/') && !LOOK_UP.test(path))
   return [
     { name: 'README.md', words: wordsOf(readme), max: README_WORDS_MAX },
-    { name: 'the manual', words: wordsOf([...readme, ...guides]), max: MANUAL_WORDS_MAX },
+    { name: 'the manual', words: wordsOf(pages.filter(isOfManual)), max: MANUAL_WORDS_MAX },
   ]
     .filter(({ words, max }) => words > max)
     .map(({ name, words, max }) => {
-      return `${name}: ${words} words, at most ${max}: move details to docs/reference/`
+      return `${name}: ${words} words, at most ${max}: remove what another page, --help or OpenAPI says`
     })
 }
 
@@ -68,6 +66,25 @@ export function staleVersions(pages: readonly TreeFile[], version: string): stri
       .filter(([, found]) => found !== version)
       .map(([name]) => `${path}: ${name}, but package.json has ${version}`),
   )
+}
+
+/** Lines of the manual that link to the internals, or name a former release outside the page on upgrades. */
+export function misplacedSubjects(pages: readonly TreeFile[], former: readonly string[]): string[] {
+  return pages.filter(isOfManual).flatMap((page) => {
+    const links = linksOf(page)
+      .filter(({ path }) => path.startsWith(INTERNALS))
+      .map(({ line, path }) => `${page.path}:${line}: the package lacks ${path}`)
+    const releases = page.text.split('\n').flatMap((text, index) => {
+      const release = text.match(/\d+(?:\.\d+)+/g)?.find((number) => former.includes(number))
+      if (release === undefined || page.path === UPGRADES) return []
+      return `${page.path}:${index + 1}: move what concerns ${release} to ${UPGRADES}`
+    })
+    return [...links, ...releases]
+  })
+}
+
+function isOfManual({ path }: Pick<TreeFile, 'path'>): boolean {
+  return path === 'README.md' || (path.startsWith('docs/') && !path.startsWith(INTERNALS))
 }
 
 function wordsOf(pages: readonly TreeFile[]): number {

@@ -1,8 +1,14 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { untestedExamples } from './example-rules.ts'
-import { brokenLinks, exceededBudgets, staleVersions, unlistedPages } from './manual-rules.ts'
+import {
+  brokenLinks,
+  exceededBudgets,
+  misplacedSubjects,
+  staleVersions,
+  unlistedPages,
+} from './manual-rules.ts'
 import { repository } from './planted-tree.ts'
 import { filesUnder } from './repository-files.ts'
 import type { TreeFile } from './tidy-rules.ts'
@@ -22,6 +28,11 @@ describe('the Markdown files', () => {
   test('of the manual are all in its index', () => expect(unlistedPages(pages)).toEqual([]))
 
   test('stay within their words', () => expect(exceededBudgets(pages)).toEqual([]))
+
+  test('of the manual leave internals and former releases to their own pages', () => {
+    const former = readdirSync(join(repository, 'test/compatibility/released'))
+    expect(misplacedSubjects(pages, former)).toEqual([])
+  })
 
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
 
@@ -77,7 +88,7 @@ describe('a planted violation is seen', () => {
 
   test('a page that the index lacks', () => {
     const tree = [
-      page('docs/README.md', '[a](start/a.md#x) [all](start) [why](internals/decisions/)'),
+      page('docs/README.md', '[a](start/a.md#x) [all](start)'),
       page('docs/start/a.md', '[b](b.md)'),
       page('docs/start/b.md'),
       page('docs/internals/decisions/0001-x.md'),
@@ -100,7 +111,16 @@ describe('a planted violation is seen', () => {
     expect(complaints.map((it) => it.split(': ')[0])).toEqual(places)
   })
 
-  test('one word too many, but not in pages for look-up', () => {
+  test('a link to the internals, and a former release', () => {
+    const tree = [
+      page('docs/a.md', '[x](internals/b.md)\nSince 0.1.0.\n10.0.1.0'),
+      page('docs/operation/upgrade.md', '0.1.0'),
+    ]
+    const places = misplacedSubjects(tree, ['0.1.0']).map((it) => it.split(': ')[0])
+    expect(places).toEqual(['docs/a.md:1', 'docs/a.md:2'])
+  })
+
+  test('one word too many, but not in the internals', () => {
     const tree = (readmeWords: number, guideWords: number) => [
       page('README.md', 'word '.repeat(readmeWords)),
       page('docs/tasks/a.md', 'word\n'.repeat(guideWords)),
@@ -108,10 +128,10 @@ describe('a planted violation is seen', () => {
       page('docs/internals/a.md', 'word'),
       page('CHANGELOG.md', 'word'),
     ]
-    expect(exceededBudgets(tree(850, 19_150))).toEqual([])
-    expect(exceededBudgets(tree(851, 0))).toEqual([expect.stringContaining('README.md: 851 words')])
-    expect(exceededBudgets(tree(850, 19_151))).toEqual([
-      expect.stringContaining('the manual: 20001 words'),
+    expect(exceededBudgets(tree(950, 54_049))).toEqual([])
+    expect(exceededBudgets(tree(951, 0))).toEqual([expect.stringContaining('README.md: 951 words')])
+    expect(exceededBudgets(tree(950, 54_050))).toEqual([
+      expect.stringContaining('the manual: 55001 words'),
     ])
   })
 })

@@ -221,7 +221,7 @@ function countMax(made: VirtualCluster): number {
   return made.node(n1).limiter.rule('demo')?.store.limits[0]?.sliceCountMax ?? 0
 }
 
-// What docs/reference/operation/security.md admits that a member can do. Keep that page up to date.
+// What docs/operation/security.md admits that a member can do. Keep that page up to date.
 describe('a member that lies all the same', () => {
   it('can write counts in the name of third nodes, by forwards, within what a limit admits', () => {
     const { made, victim } = attackedCluster()

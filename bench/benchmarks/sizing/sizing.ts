@@ -26,7 +26,7 @@ const MEMORY: Row = {
 const MILLION = 1_000_000
 const KEYS = [0, 100_000, MILLION]
 
-/** What a cluster needs for a given load: two tables of docs/internals/benchmarks.md. */
+/** What a cluster needs for a given load: two tables of docs/reference/benchmarks.md. */
 export const sizing: Benchmark = {
   name: 'sizing',
   rows: [CHECKS, MEMORY],

@@ -17,7 +17,7 @@ import type { OracleContext } from '../oracle.ts'
 export const FOLLOW_MS = 3_000
 /** With faults, an assignment lasts until the allotment ends that was granted before the change. */
 const FOLLOW_WITH_FAULTS_MS = 9_000
-/** Limits that refill in this time count the reported requests; see docs/reference/integrations/envoy-quotas.md. */
+/** Limits that refill in this time count the reported requests; see docs/applications/envoy-quotas.md. */
 const COUNTED_MS = 30_000
 /** These faults never leave a node that is alive but cannot be heard. */
 const CONNECTED_FAULTS: readonly Fault['type'][] = ['kill', 'start', 'leave', 'reload']

@@ -198,7 +198,7 @@ const STORE = 'remove it, nodes need no store'
 
 /**
  * What replaces the options of express-rate-limit, @fastify/rate-limit and rate-limiter-flexible.
- * docs/reference/integrations/other-limiters.md has the same names.
+ * docs/tasks/migration.md has the same names.
  */
 export const OTHER_LIBRARIES: Readonly<Record<string, string>> = {
   windowMs: LIMIT,

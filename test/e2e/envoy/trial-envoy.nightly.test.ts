@@ -8,10 +8,7 @@ import { answerWith200, assignment, listener } from '../../support/envoy/envoy-c
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import type { Program } from '../../support/proxies/proxy-program.ts'
 
-const MANUAL = resolve(
-  import.meta.dirname,
-  '../../../docs/reference/integrations/other-limiters.md',
-)
+const MANUAL = resolve(import.meta.dirname, '../../../docs/tasks/migration.md')
 const REQUESTS = 40
 
 const rules = (perHour: number) => `version: 1

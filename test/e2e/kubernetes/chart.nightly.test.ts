@@ -370,9 +370,7 @@ describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
     }
     const before = await nodeId()
     const [, flags = ''] =
-      /`(--take-ownership [^`]*)`/.exec(
-        readRepositoryFile('docs/reference/release-differences.md'),
-      ) ?? []
+      /`(--take-ownership [^`]*)`/.exec(readRepositoryFile('docs/operation/upgrade.md')) ?? []
     await release.upgrade(`${RULES}replicas: 1`, ...flags.split(' '))
     expect(await nodeId()).toBe(before ?? 'an id')
     // kubectl has written this field, too.

@@ -19,9 +19,7 @@ export class Scraper {
     const folder = mkdtempSync(join(cluster.folder, 'prometheus-'))
     const at = (name: string) => join(folder, name)
     const [job = ''] =
-      /^scrape_configs:.*?(?=^```)/ms.exec(
-        readRepositoryFile('docs/reference/operation/kubernetes.md'),
-      ) ?? []
+      /^scrape_configs:.*?(?=^```)/ms.exec(readRepositoryFile('docs/operation/kubernetes.md')) ?? []
     const config = parse(job.replace('.default.', `.${namespace}.`))
     config.scrape_configs[0].dns_sd_configs[0].refresh_interval = '1s'
     config.global = { scrape_interval: '2s', evaluation_interval: '1s' }

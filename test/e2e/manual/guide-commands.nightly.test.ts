@@ -133,7 +133,7 @@ test.for([
   // Chance misses these bounds once in a billion runs.
   { sampler: 'traceidratio', checks: 21_000, min: 1, max: 60 },
 ])('a node with $sampler traces its part of $checks checks', async (expected, context) => {
-  const page = 'docs/operation/tracing.md'
+  const page = 'docs/reference/tracing.md'
   const collector = new TraceCollector()
   onTestFinished(() => collector.close())
   const shell = await shellWith(PER_USER, context)
@@ -153,7 +153,7 @@ test('the commands of an upgrade run', async (context) => {
   const shell = await shellWith(rules, context)
   shell.files.write('access.log', LOG_LINE.repeat(312))
   await shell.run(SERVE)
-  const pages = ['docs/operation/upgrade.md', 'docs/reference/release-differences.md']
+  const pages = ['docs/operation/upgrade.md', 'docs/operation/upgrade.md']
   const shown = pages.flatMap(inlineCodeOf)
   for (const [command, rest, printed] of [
     ['weir doctor', '', /PASS +rules/],
@@ -178,8 +178,8 @@ test('a refused key is in `weir top` and in the log', async (context) => {
   const log = () => shell.nodes[0]?.log.join('\n') ?? ''
   await expect.poll(log).toContain('"refused"')
   shell.files.write('weir.log', log())
-  const line = await shell.script(example('docs/reference/operation/logs.md', 'sh', 'grep'))
-  const { trace_id: _, ...shown } = JSON.parse(example('docs/reference/operation/logs.md', 'json'))
+  const line = await shell.script(example('docs/operation/logs.md', 'sh', 'grep'))
+  const { trace_id: _, ...shown } = JSON.parse(example('docs/operation/logs.md', 'json'))
   expect(Object.keys(JSON.parse(line)).sort()).toEqual(Object.keys(shown).sort())
 })
 

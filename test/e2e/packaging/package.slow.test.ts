@@ -75,7 +75,7 @@ describe('the packed package', () => {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name).slice(installed.length + 1))
     const shipped =
-      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG|CONTRIBUTING)\.md|docs\/.+\.(md|json|svg|png))$/
+      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG)\.md|docs\/(?!internals).+\.(md|json|svg|png))$/
     expect(files.filter((file) => !shipped.test(file))).toEqual([licences])
     expect(files).toContain('LICENSE')
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([])
@@ -122,7 +122,7 @@ describe('the packed package', () => {
   test("runs the example for rate-limiter-flexible with the application's own copy", () => {
     const socket = `unix:${join(project, 'flexible.sock')}`
     const rules = [{ name: 'limits', limits: 'unlimited', limits_from_request: true }]
-    const code = pageExample('docs/reference/integrations/rate-limiter-flexible.md', 'ts').replace(
+    const code = pageExample('docs/applications/rate-limiter-flexible.md', 'ts').replace(
       "'http://127.0.0.1:8080'",
       `'${socket}', deadlineMs: ${PATIENCE_MS}`,
     )

@@ -34,9 +34,7 @@ test.each([
   ],
   ['rate-limiter-flexible', 'rate-limiter-flexible/types.d.ts', [/interface IRateLimiterOptions/]],
 ])('every option of %s has an equivalent, in the docs and in warnings', (_, path, heads) => {
-  const [, page = ''] = textOf('docs/reference/integrations/other-limiters.md').split(
-    '\n## Options of Node libraries\n',
-  )
+  const [, page = ''] = textOf('docs/tasks/migration.md').split('\n## Options of Node libraries\n')
   for (const option of members(path, heads)) {
     expect(page).toMatch(new RegExp(`^\\|[^|]*\`${option}\\b`, 'm'))
     expect({ ...OTHER_LIBRARIES, ...FASTIFY_OPTIONS }).toHaveProperty(option)
@@ -44,7 +42,7 @@ test.each([
 })
 
 test('the reference of the middleware lists every option', () => {
-  const page = textOf('docs/reference/middleware.md')
+  const page = textOf('docs/applications/node.md')
   for (const option of Object.keys(FASTIFY_OPTIONS)) {
     expect(page).toMatch(new RegExp(`^\\|[^|]*\`${option}\``, 'm'))
   }

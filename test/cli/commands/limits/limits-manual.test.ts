@@ -65,7 +65,7 @@ test('every command in the table of the manual is valid', async () => {
 
 test.each([
   ['json', 'tasks/managed-limits.md'],
-  ['csv', 'reference/operation/managed-limits.md'],
+  ['csv', 'tasks/managed-limits.md'],
 ])('the example of a %s file can be imported', async (language, name) => {
   const block = new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'ms')
   const file = write(language, block.exec(page(name))?.[1] ?? '')
