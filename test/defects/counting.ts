@@ -8,10 +8,10 @@ export const COUNTING: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/sync/merge-counts.ts',
-        find: 'tokens += store.raiseCount(row, index, first + offset, entries[start + offset] as number)',
+        find: 'const added = store.raiseCount(row, index, first + offset, received)',
         replace: `const counters = store.counters[index] as SlicedCounters
         const held = counters.count(row, first + offset)
-        tokens += store.raiseCount(row, index, first + offset, held + (entries[start + offset] as number))`,
+        const added = store.raiseCount(row, index, first + offset, held + received)`,
       },
     ],
     scenarios: ['kill-owner', 'crash-and-restart'],

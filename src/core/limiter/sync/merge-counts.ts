@@ -287,12 +287,8 @@ export class CountsMerger {
       let tokens = 0
       let newest = first
       for (let offset = skip; offset < n; offset++) {
-        const added = store.raiseCount(
-          row,
-          index,
-          first + offset,
-          entries[start + offset] as number,
-        )
+        const received = entries[start + offset] as number
+        const added = store.raiseCount(row, index, first + offset, received)
         if (added > 0) newest = first + offset
         tokens += added
       }
