@@ -1,6 +1,6 @@
 # Three Weir nodes, Prometheus, Alertmanager and Grafana on one machine; see docs/operation/docker.md.
 #
-# Once, build the image and make the key that all nodes share:
+# Once, build the image and make the cluster key that all nodes share:
 #
 #   docker compose build
 #   docker run --rm weir:local keygen > deploy/secret.key
@@ -21,6 +21,8 @@ x-weir-environment: &weir-environment
   WEIR_SECRET_FILE: /run/secrets/cluster-key
   # A node ignores itself among the seeds, so the list is the same for all.
   WEIR_SEEDS: weir-1:4001,weir-2:4001,weir-3:4001
+  # A node that is ready before it has found the others admits each limit a second time.
+  WEIR_WAIT_FOR_SEEDS: "true"
   WEIR_RULES: /etc/weir/rules.yaml
   # Tables of the two demonstration rules: 500,000 keys · 2 · 132 bytes = 132 MB of the memory below.
   WEIR_KEYS_MAX: "500000"

@@ -13,6 +13,8 @@ export interface Limit {
   readonly isLocal?: boolean
   /** Absent: busy keys get automatic leases. */
   readonly leases?: boolean
+  /** In tokens. Absent: the rule is exact. */
+  readonly overshoot?: number
 }
 
 /**
@@ -21,7 +23,8 @@ export interface Limit {
  */
 export const NEVER_REFUSED: Limit = { perSecond: 1_000, burst: 1_000 }
 
-export function rulesYaml({ perSecond, burst, perMonth, isLocal = false, leases }: Limit): string {
+export function rulesYaml(limit: Limit): string {
+  const { perSecond, burst, perMonth, isLocal = false, leases, overshoot } = limit
   const rate = Number.isInteger(perSecond) ? `${perSecond}/s` : `${Math.round(60 * perSecond)}/m`
   const quota = perMonth === undefined ? '' : `, { rate: ${perMonth}/month }`
   return `version: 1
@@ -29,7 +32,11 @@ rules:
   - name: ${RULE}
     decided_by: ${isLocal ? 'local' : 'owner'}
     limits: [{ rate: ${rate}, burst: ${burst} }${quota}]
-${leases === undefined ? '' : `    leases: ${leases}\n`}`
+${optionalField('leases', leases)}${optionalField('overshoot', overshoot)}`
+}
+
+function optionalField(name: string, value: boolean | number | undefined): string {
+  return value === undefined ? '' : `    ${name}: ${value}\n`
 }
 
 /** Those of the rule, or of their own: a hundred different ones in total, or as many as keys. */

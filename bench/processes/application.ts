@@ -27,6 +27,8 @@ interface TurnJob {
   readonly serverPids: readonly number[]
   /** Groups of customers of the typical workload. Absent: all keys in turn. */
   readonly groups?: number | undefined
+  /** How long the load runs before it is measured, if `LEAD_IN_MS` is too short. */
+  readonly leadInMs?: number | undefined
 }
 
 /** The first job names the limiters, and its result is null. */
@@ -78,7 +80,7 @@ async function open(limiter: Limiter): Promise<Check> {
 }
 
 function outcomeOf(answer: { allowed: boolean; consistency: string }): Outcome {
-  if (answer.consistency !== 'exact') return 'irregular'
+  if (answer.consistency !== 'exact' && answer.consistency !== 'bounded') return 'irregular'
   return answer.allowed ? 'allowed' : 'refused'
 }
 
@@ -153,7 +155,12 @@ async function measure(check: Check, job: TurnJob): Promise<ApplicationTurn> {
   const { durationMs, serverPids, groups } = job
   const latency = new LatencyHistogram()
   if (groups !== undefined) await emptyBusyBuckets(check, groups)
-  await run(check, job, Math.min(LEAD_IN_MS, durationMs / 2), new LatencyHistogram())
+  await run(
+    check,
+    job,
+    job.leadInMs ?? Math.min(LEAD_IN_MS, durationMs / 2),
+    new LatencyHistogram(),
+  )
   const serversBefore = totalCpuSeconds(serverPids)
   const ownBefore = process.cpuUsage()
   const { checks, refused, irregular, seconds } = await run(check, job, durationMs, latency)

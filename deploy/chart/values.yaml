@@ -1,10 +1,11 @@
 # All settings of the chart, explained in docs/operation/kubernetes.md.
 
-# Which mode suits which size: docs/start/is-weir-for-me.md#which-way-to-run-it
-# cluster:   a few nodes for all applications (StatefulSet)
+# Choose `sidecar` if you can: docs/start/is-weir-for-me.md#which-way-to-run-it
+# sidecar:   a node in each pod of an application. `helm get notes` shows what to add to the pod. A chart
+#            that depends on this one can include the template `weir.sidecar`. Needs Kubernetes 1.29
+# cluster:   a few separate nodes for all applications (StatefulSet). It is the default because it needs
+#            no change to your pods. `helm test` asks the Service for a node that is ready
 # daemonset: a node on each machine, which answers the applications there
-# sidecar:   a node in each pod of an application. `helm get notes` shows what to add to the pod. Needs
-#            Kubernetes 1.29
 mode: cluster
 
 # Your cluster must be able to pull it. It can also be one text, such as `image: weir:local`.
@@ -14,7 +15,9 @@ image:
   digest: ""
   pullPolicy: ""
 
-# Only in mode `cluster`.
+# Only in mode `cluster`. With autoscaling, a manifest of `helm template` keeps this field, because Kubernetes
+# stops all pods but one if it disappears. So each `kubectl apply` returns to this number. To leave it to the
+# autoscaler, set null, and run `kubectl apply set-last-applied --filename manifest.yaml` once before the next apply.
 replicas: 3
 
 # A rules file, as text (--set-file rules=rules.yaml) or as YAML. By default two rules to try Weir.
@@ -24,10 +27,12 @@ replicas: 3
 #   rules: [{ name: per-user, limits: [{ rate: 100/m }] }]
 
 # A Job runs `weir rules check` before each installation and upgrade, which fails if the rules are invalid.
+# `kubectl logs job/NAME` shows the errors again.
 checkRules: true
 
 # The Secret with `secret.key`, which `weir keygen` makes. Default: the name of the release and
-# `-cluster-key`, such as `weir-cluster-key`. Change its key with `weir keyring`: running nodes apply that.
+# `-cluster-key`, such as `weir-cluster-key`. The chart never writes it. Change the cluster key with
+# `weir keyring`: running nodes apply that.
 secretName: ""
 
 # Addresses and networks of your ingress, such as [10.244.0.0/16]. Without them, all its clients have
@@ -38,7 +43,8 @@ trustedProxies: []
 tls:
   # A Secret with `tls.crt` and `tls.key`. Nodes apply a renewed certificate while they run.
   secretName: ""
-  # Clients need a certificate that `ca.crt` of this Secret has signed.
+  # Clients need a certificate that `ca.crt` of this Secret has signed. `helm test` presents the certificate of
+  # the nodes, so it must be valid for clients, too. Give Prometheus its certificate in `monitoring.tlsConfig`.
   requireClientCertificate: false
 
 # Other options of each node, by their variables: docs/reference/options.md. Instead of a value, a
@@ -49,18 +55,21 @@ env:
   # 500,000 keys · 2 rules · 132 bytes = 132 MB of the memory in `resources`.
   # If pods are replaced, a key of a daily or monthly limit counts up to three times.
   WEIR_KEYS_MAX: 500000
+  # Each key has a copy in a second zone, and by default each machine is a zone. If your pods have the zone of
+  # your cloud as a label, use it:
+  # WEIR_ZONE: { valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
 # Not for TLS and WEIR_DRAIN_MS: the probes and the time to end follow `tls` and `env`.
 # Not for WEIR_ZONE either: it is the name of the machine, unless `env` sets it.
 envFrom: []
 
-# More files for the nodes, such as tokens, as in a pod. The mounts are the node's.
+# More files for the nodes, such as access tokens, as in a pod. The mounts are the node's.
 volumes: []
 volumeMounts: []
 
 # For Redis clients (docs/applications/redis.md). A rule must have `limits_from_request: true`.
 redis:
   enabled: false
-  # A Secret with `redis.token`, the tokens that clients need as a password.
+  # A Secret with `redis.token`, the access tokens that clients need as a password.
   tokenSecretName: ""
 
 # For Envoy and gateways with its protocol (docs/applications/envoy.md). Only these namespaces reach the port.
@@ -89,7 +98,8 @@ monitoring:
   labels: {}
   # The uid of Prometheus among the data sources of Grafana.
   dataSource: prometheus
-  # An alert fires if fewer nodes run. 0: `replicas`, `autoscaling.minReplicas`, or the number of machines.
+  # An alert fires if fewer nodes run. 0: the pods that the StatefulSet or DaemonSet wants, according to
+  # kube-state-metrics. Without that, `replicas` or `autoscaling.minReplicas` in mode `cluster`, and otherwise 1.
   expectedNodes: 0
   # How Prometheus verifies nodes with TLS, as in a ServiceMonitor. Default: by `ca.crt` of `tls.secretName`.
   tlsConfig: {}
@@ -112,15 +122,18 @@ persistence:
   storageClass: ""
 
 # A CronJob saves the counts of slow limits and the limits that were set at run time. Without it, sidecars and
-# the DaemonSet lose them when all pods stop: docs/operation/backups.md.
+# the DaemonSet lose them when all pods stop: docs/operation/backups.md. Watch for failed Jobs, for example
+# with `kube_cronjob_status_last_successful_time` of kube-state-metrics.
 backups:
   enabled: false
   schedule: "17 * * * *"
   # Files to keep. The last one of a lost cluster stays, too, until it is restored.
   keep: 48
-  # Your PersistentVolumeClaim for the files. A file needs about 15 bytes for each key.
+  # Your PersistentVolumeClaim for the files, which outlasts the release. A file needs about 15 bytes for each key.
   claimName: ""
-  # A Secret with `admin.token`. Nodes open their admin listener to the Jobs, with this token.
+  # A Secret with `admin.token`. Nodes open their admin listener to the Jobs, which send the first access token
+  # of the file. To restore, it must not be read-only. Without `tls.secretName`, the access token and the backup
+  # travel unencrypted.
   tokenSecretName: ""
 
 # 250m is about twice what a sidecar needs in a deployment: docs/operation/overload.md#sizing.

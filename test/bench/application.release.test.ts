@@ -55,8 +55,11 @@ test('a column has the checks that were degraded or failed', () => {
 test('the typical workload shows the refused share of all rounds together', () => {
   const redis = [turn(5, 5), turn(5, 5)]
   const list = [turn(10, 10, { refused: 300, irregular: 2 }), turn(10, 10, { checks: 2_000 })]
-  const table = typicalTable([{ nodes: 3, load: '1,000/s', turns: { redis, list, sidecar: list } }])
+  const table = typicalTable([
+    { nodes: 3, load: '1,000/s', turns: { redis, list, sidecar: list, overshoot: list } },
+  ])
   expect(table[3]).toBe('| 3 | 1,000/s | Weir, list of nodes | 20 (2.00×) | 0.5 | 2 | 10.0 | 2 |')
+  expect(table[5]).toContain('| Weir, sidecar, `overshoot: 11` | 20 (2.00×) |')
 })
 
 test('a target is met up to its bound', () => {

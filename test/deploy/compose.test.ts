@@ -52,6 +52,7 @@ describe.each(nodes)('the node %s of the compose file', (name, service) => {
       name,
       listen: ['0.0.0.0:8080'],
       admin: expect.stringMatching(/^127\.0\.0\.1:/),
+      waitForSeeds: true,
       peerListen: '0.0.0.0:4001',
       advertise: [`${name}:4001`],
       seeds: names.map((node) => `${node}:4001`),

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { findProgram } from '../../bench/harness/program.ts'
+import { example } from '../support/manual/page-examples.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { promtool } from './promtool.ts'
 import { readRepositoryFile } from './read-file.ts'
@@ -48,8 +49,7 @@ describe('Prometheus', () => {
     if (found !== true) return skip(found)
     const file = write('prometheus.yml', text)
     write('alerts.yml', readRepositoryFile('deploy/prometheus/alerts.yml'))
-    const manual = readRepositoryFile('docs/operation/kubernetes.md')
-    const [, job = ''] = /```yaml\n(scrape_configs:.*?)```/s.exec(manual) ?? []
+    const job = example('docs/operation/kubernetes.md', 'yaml', 'scrape_configs')
     const kubernetes = write('kubernetes.yml', job)
     promtool('check', 'config', file, kubernetes)
   })

@@ -106,13 +106,13 @@ test('the page leads to one limit on three servers, which survives the loss of o
     expect(runOn(server, 'stat --format "%U %a" /etc/weir/secret.key')).toBe('weir 600\n')
   }
 
-  // 20 at once, and then 100 in a minute.
+  // 20 at once with an overshoot of 2, and then 100 in a minute.
   const startMs = performance.now()
   const statuses = request(60, '10.0.0.21')
   const refilled = Math.ceil((performance.now() - startMs) / 600)
   const allowed = statuses.filter((status) => status === '200').length
   expect(allowed).toBeGreaterThanOrEqual(20)
-  expect(allowed).toBeLessThanOrEqual(20 + refilled)
+  expect(allowed).toBeLessThanOrEqual(22 + refilled)
   expect(new Set(statuses)).toEqual(new Set(['200', '429']))
 
   // Meanwhile, another client asks all the time.

@@ -30,13 +30,23 @@ export interface ApplicationFindings {
   readonly addedRoundTripUs: number
 }
 
-export type TypicalRoute = Exclude<RouteName, 'embedded'>
+/** One token for each node but the owner, in the largest fleet of the typical workload. */
+export const TYPICAL_OVERSHOOT = 11
+
+export const TYPICAL_ROUTES = {
+  redis: ROUTES.redis,
+  list: ROUTES.list,
+  sidecar: ROUTES.sidecar,
+  overshoot: `Weir, sidecar, \`overshoot: ${TYPICAL_OVERSHOOT}\``,
+} as const
+
+export type TypicalRoute = keyof typeof TYPICAL_ROUTES
 
 /** The typical workload at one load, for a fleet of one size. */
 export interface TypicalFinding {
   readonly nodes: number
   readonly load: string
-  readonly turns: Pick<RouteTurns, TypicalRoute>
+  readonly turns: Readonly<Record<TypicalRoute, readonly ApplicationTurn[]>>
 }
 
 /** What the relay should add to a round trip. */

@@ -65,11 +65,13 @@ export async function startApplication(
   stand: TestBed,
   limiters: readonly Limiter[],
   servers: readonly { pid: number }[],
+  leadInMs?: number,
 ): Promise<Route> {
   const application = stand.worker<ApplicationJob, ApplicationTurn>('application', 'both')
   await application.ask({ limiters })
   const serverPids = servers.map(({ pid }) => pid)
-  return (load, durationMs, groups) => application.ask({ load, durationMs, serverPids, groups })
+  return (load, durationMs, groups) =>
+    application.ask({ load, durationMs, serverPids, groups, leadInMs })
 }
 
 /** Each node is on a machine of its own: its peers reach it only over the network. */

@@ -11,6 +11,7 @@ import {
   ROUTES,
   type RouteName,
   type RouteTurns,
+  TYPICAL_ROUTES,
   type TypicalFinding,
   type TypicalRoute,
 } from './findings.ts'
@@ -76,7 +77,7 @@ export function typicalTable(findings: readonly TypicalFinding[]): string[] {
       const own = turns[route]
       const refusedShare = sumOf(own, (turn) => turn.refused) / sumOf(own, (turn) => turn.checks)
       return [
-        ...[`${nodes}`, load, ROUTES[route]],
+        ...[`${nodes}`, load, TYPICAL_ROUTES[route]],
         costCell(own, turns.redis),
         ...latencyCells(own),
         (100 * refusedShare).toFixed(1),

@@ -7,19 +7,21 @@ import type { Limiter } from '../../processes/application.ts'
 import { type Contender, interleave, type Rounds } from '../../results/interleave.ts'
 import type { Comparison } from '../comparison.ts'
 import { withRetryOnTestBed } from '../retry.ts'
-import type { TypicalFinding, TypicalRoute } from './findings.ts'
+import { TYPICAL_OVERSHOOT, type TypicalFinding, type TypicalRoute } from './findings.ts'
 import { type Route, startApplication, whyNoApplication } from './routes.ts'
 import { typicalTable } from './table.ts'
 
 const FLEET_SIZES = [3, 12]
 const FULL_LOAD = { inFlight: CONNECTIONS }
 
-/** With these, a run takes four minutes. */
+/** With these, a run takes about six minutes. */
 const ROUNDS_MAX = 5
 /** A steady turn is longer, so that it has several intervals of gossip. */
 const STEADY_TURN_FACTOR = 2
 /** Nodes share the cores and each compiles its own code, so more nodes need a longer warm-up. */
 const NODES_PER_WARM_UP = 6
+/** With `overshoot`, twelve nodes report within this time. A turn that is measured sooner lacks their cost. */
+const REPORT_DELAY_MS = 2_000
 
 /** What the traffic of a usual API costs a fleet of applications, with Weir and with Redis. */
 export const typical: Comparison = {
@@ -53,10 +55,15 @@ async function startFleet(stand: TestBed, size: number): Promise<Routes> {
   const toRedis = inEachPod(() => ({ type: 'redis', port: redis.port, limit: TYPICAL_LIMIT }))
   const toList = inEachPod(() => ({ type: 'client', url: urls }))
   const toSidecars = inEachPod((url) => ({ type: 'client', url }))
+  // A cluster of its own, so that its late reports do not count in the turn of an exact route.
+  const limit = { ...TYPICAL_LIMIT, overshoot: TYPICAL_OVERSHOOT }
+  const overshootNodes = await startCluster(stand, places, { limit })
+  const toOvershootNodes = overshootNodes.map(({ url }): Limiter => ({ type: 'client', url }))
   return {
     redis: await startApplication(stand, toRedis, [redis]),
     list: await startApplication(stand, toList, nodes),
     sidecar: await startApplication(stand, toSidecars, nodes),
+    overshoot: await startApplication(stand, toOvershootNodes, overshootNodes, REPORT_DELAY_MS),
   }
 }
 
@@ -69,10 +76,11 @@ async function measureLoads(
     redis: of(routes.redis),
     list: of(routes.list),
     sidecar: of(routes.sidecar),
+    overshoot: of(routes.overshoot),
   })
   // Full load gets the code compiled. With one group, it leaves no further keys in the nodes.
   await routes.redis(FULL_LOAD, rounds.warmUpMs / 2, 1)
-  for (const route of [routes.list, routes.sidecar]) {
+  for (const route of [routes.list, routes.sidecar, routes.overshoot]) {
     await route(FULL_LOAD, (rounds.warmUpMs * nodes) / NODES_PER_WARM_UP, 1)
   }
   const steady = await interleave(

@@ -62,8 +62,8 @@ const WEIR_POLICIES: ReadonlyMap<Architecture, OnPartition> = new Map([
 /** The results of one architecture. */
 export interface ComparedRun extends RunReport {
   readonly architecture: Architecture
-  /** Tokens of the hot key admitted so far, by time in seconds. */
-  readonly cumulative: readonly Point[]
+  /** Tokens of the hot key admitted in each second. In a running total, too few and too many would cancel out. */
+  readonly perSecond: readonly Point[]
 }
 
 /**
@@ -84,8 +84,8 @@ export const comparisonStudy: Study = {
       ({ name }) => name,
       (architecture): ComparedRun => {
         const run = architecture.run({ seed, nodes, arrivals })
-        const cumulative = cumulativeAdmissions(run.admissions)
-        return { architecture, cumulative, ...metricsOf(arrivals, ideal, run) }
+        const perSecond = admissionsPerSecond(run.admissions)
+        return { architecture, perSecond, ...metricsOf(arrivals, ideal, run) }
       },
     )
     return {
@@ -103,20 +103,14 @@ export const comparisonStudy: Study = {
   },
 }
 
-const BIN_MS = 100
-
-function cumulativeAdmissions(admissions: readonly ModelAdmission[]): Point[] {
-  const bins = Array.from({ length: END_MS / BIN_MS }, () => 0)
+/** Each point stands in the middle of its second. */
+function admissionsPerSecond(admissions: readonly ModelAdmission[]): Point[] {
+  const seconds = Array.from({ length: END_MS / 1_000 }, () => 0)
   for (const { atMs, key, cost } of admissions) {
-    const bin = Math.floor(atMs / BIN_MS)
-    if (key === HOT_KEY && bins[bin] !== undefined) bins[bin] += cost
+    const second = Math.floor(atMs / 1_000)
+    if (key === HOT_KEY && seconds[second] !== undefined) seconds[second] += cost
   }
-  let sum = 0
-  const points = bins.map((tokens, bin): Point => {
-    sum += tokens
-    return { x: ((bin + 1) * BIN_MS) / 1_000, y: sum }
-  })
-  return [{ x: 0, y: 0 }, ...points]
+  return seconds.map((tokens, second) => ({ x: second + 0.5, y: tokens }))
 }
 
 function factsOf(runs: readonly ComparedRun[]): Fact[] {
@@ -203,15 +197,15 @@ function admittedFigure(runs: readonly ComparedRun[], architectures = PLOTTED): 
     caption: `All servers together. Clients always request ${HOT_PER_S} tokens per second. In the outage the store is down, or Weir's owner of the key, or one server if all are alike.`,
     spec: lineChart({
       x: { title: 'time, s' },
-      y: { title: 'admitted so far, tokens' },
+      y: { title: 'admitted in each second' },
       series: [
         ...architectures.map((plotted) => {
           const run = runs.find(({ architecture }) => architecture === plotted)
-          return { name: plotted.name, points: run?.cumulative ?? [] }
+          return { name: plotted.name, points: run?.perSecond ?? [] }
         }),
         {
-          name: `limit: ${burst} + ${perMs * 1_000}/s`,
-          formula: [0, END_MS].map((ms) => ({ x: ms / 1_000, y: burst + perMs * ms })),
+          name: `limit: ${perMs * 1_000}/s, burst ${burst}`,
+          formula: [0, END_MS].map((ms) => ({ x: ms / 1_000, y: perMs * 1_000 })),
           colour: COLOURS.ideal,
         },
       ],
