@@ -54,6 +54,10 @@ type Options struct {
 
 // A Client asks the nodes in turn. It keeps connections and remembers which nodes fail,
 // so create it once. It is safe for concurrent use.
+//
+// Frequent checks share one check stream to each node, and other calls up to 64 connections. Each call
+// that waits for its turn has its own connection, up to a quarter of the limit of open files and at most
+// 2,000. Further waiting calls keep the pace of the limit, but not their order.
 type Client struct {
 	options Options
 	nodes   []*node

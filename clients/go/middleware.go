@@ -11,6 +11,9 @@ import (
 // fields to all responses, and answers refused requests with 429 and a problem body.
 // It returns the permit of a concurrency limit when the handler ends, also by a panic.
 //
+// The handler gets the same ResponseWriter, so it can flush and hijack. The functions of customize also run
+// for a CORS preflight. If they leave its key empty, it is checked by address, without Descriptors and Limits.
+//
 // The key is the address of the client. Each function of customize may change the check:
 //
 //	client.Limit("api", func(r *http.Request, check *weir.Check) {

@@ -41,6 +41,15 @@ test('the file of envoyproxy/ratelimit limits each address, and `weir explain` s
   expect(await shell.run(`${explain} --url http://127.0.0.1:8080`)).toContain('300')
 })
 
+test('the limits of the page on Envoy quotas apply to each user', async () => {
+  const quotas = 'docs/applications/envoy-quotas.md'
+  const shell = await PageShell.open()
+  shell.files.write('limits/shop.yaml', example(quotas, 'yaml'))
+  await shell.run(example(quotas, 'sh'))
+  const explain = 'weir explain --domain shop --descriptor user=ann --url http://127.0.0.1:8080'
+  expect(await shell.run(explain)).toContain('300')
+})
+
 test('the rules in the values of the chart limit each address', async () => {
   const shell = await PageShell.open()
   shell.files.write('rules.yaml', stringify(parse(example(page, 'yaml', 'rls:')).rules))

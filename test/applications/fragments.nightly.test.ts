@@ -47,6 +47,33 @@ test('the middleware before another limiter compares the decisions of both', asy
     .toMatchObject({ rules: [{ rule: 'per-user', bothAllow: 2, onlyOtherDenies: 1 }] })
 })
 
+test('two rules give one verdict, and the real cost replaces the estimate', async () => {
+  const rules = [
+    { name: 'per-user', limits: [{ rate: '5/month' }] },
+    { name: 'tokens', limits: [{ rate: '4100/month' }] },
+  ]
+  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const url = await node.listen('127.0.0.1:0')
+  const client = createClient({ url, onFailure: 'closed', deadlineMs: PATIENCE_MS })
+  onTestFinished(() => client.close())
+  const app = express()
+  await runWith({ app, client, rateLimit }, example('docs/applications/node.md', 'js', 'all:'))
+  app.get('/', (_request, response) => {
+    response.locals['tokensUsed'] = 200
+    response.send('hello')
+  })
+  const port = await listenLocally(createServer(app))
+  const headers = { 'x-api-key': 'ada', 'x-team': 'red' }
+  const send = async () => (await fetch(`http://127.0.0.1:${port}/`, { headers })).status
+  const left = async (rule: string, key: string) =>
+    (await node.check({ rule, key, cost: 0 })).remaining
+
+  expect(await send()).toBe(200)
+  await expect.poll(() => left('tokens', 'red')).toBe(3_900)
+  expect(await send()).toBe(429)
+  expect(await left('per-user', 'ada')).toBe(4)
+})
+
 test('a program waits until its node has found the others', async () => {
   const options = { ...SMALL_TABLES, rules: [{ name: 'api', limits: [{ rate: '5/h' }] }] }
   const first = await nodes.create({ ...options, name: 'n1', cluster: {} })

@@ -18,11 +18,11 @@ export async function buildWithWeir(
   variables: NodeJS.ProcessEnv = {},
   modules: readonly string[] = [],
 ): Promise<void> {
-  const commands = example('docs/applications/go.md', 'sh', '-replace')
+  const commands = example('docs/applications/go.md', 'sh', '../weir')
   const replace =
     origin === undefined
       ? lineOf(commands, '../weir').replace('../weir', `'${repository}'`)
-      : example('docs/applications/go.md', 'sh', '-replace').replace('git.example.com/weir', origin)
+      : example('docs/applications/go.md', 'sh', '@main').replace('git.example.com/weir', origin)
   const lines = [
     'go mod init application',
     replace,

@@ -8,7 +8,7 @@ import { repository } from '../support/repository-copy.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from './python-package.ts'
 
-const COMMANDS = example('docs/applications/python.md', 'sh', 'clients/python')
+const COMMANDS = example('docs/applications/python.md', 'sh', './clients/python')
 
 async function expectToInstall(requirement: string): Promise<void> {
   const { folder } = folderOfTest()

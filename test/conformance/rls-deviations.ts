@@ -1,4 +1,4 @@
-const ALL_QUOTAS = 'a call is refused if it exceeds all quotas, as in newer versions'
+const ALL_QUOTAS = 'a call is refused if it exceeds all such limits, as in newer versions'
 const RETURNED = 'it gives hits back, as Envoy documents it'
 
 /** Cases with another answer than envoyproxy/ratelimit, as docs/applications/envoy.md explains them. */

@@ -1,32 +1,24 @@
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
+import { example } from '../support/manual/page-examples.ts'
 import { readGatewayRecipe } from '../support/proxies/gateway-recipe.ts'
-import { readRepositoryFile } from './read-file.ts'
 
-const manual = ['docs/applications/envoy.md', 'docs/applications/envoy.md']
-  .map(readRepositoryFile)
-  .join('')
-
-/** The block of YAML in the manual that starts with this text. */
-function blockOf(beginning: string): string {
-  const blocks = manual.matchAll(/```yaml\n(.*?)```/gs)
-  return [...blocks].map(([, text = '']) => text).find((text) => text.startsWith(beginning)) ?? ''
-}
+const page = 'docs/applications/envoy.md'
 
 describe.each(['istio', 'envoy-gateway'])('the recipe for %s', (name) => {
   const recipe = readGatewayRecipe(name)
 
   test('adds the cluster and the filter of the manual', () => {
-    const { load_assignment, ...cluster } = parse(blockOf('name: weir\n'))
+    const { load_assignment, ...cluster } = parse(example(page, 'yaml', 'STRICT_DNS'))
     expect(recipe.cluster).toMatchObject(cluster)
-    expect(recipe.filter).toEqual(parse(blockOf('name: envoy.filters.http.ratelimit\n')))
+    expect(recipe.filter).toEqual(parse(example(page, 'yaml', 'rate_limit_service:')))
   })
 })
 
 test('the replicas of Envoy Gateway find each other by the Service of the manual', () => {
-  const { provider } = parse(blockOf('config:\n')).config.envoyGateway
+  const { provider } = parse(example(page, 'yaml', 'envoyGateway:')).config.envoyGateway
   const { env } = provider.kubernetes.rateLimitDeployment.container
-  const { metadata, spec } = parse(blockOf('apiVersion: v1\nkind: Service\n'))
+  const { metadata, spec } = parse(example(page, 'yaml', 'kind: Service'))
   const [{ port }] = spec.ports
   expect(env).toEqual([{ name: 'WEIR_SEEDS', value: `${metadata.name}:${port}` }])
 })

@@ -7,7 +7,7 @@ import type { Source } from './limiter-adapter.ts'
 export interface RouteRateLimit extends LimitOptions<FastifyRequest> {
   /**
    * In place of `rule`: 1 to 8 rules with one verdict. A request takes its tokens under all of them,
-   * or none.
+   * or none. `rule` or `all` of a route replaces both options of the plugin.
    */
   readonly all?: readonly StepOptions<FastifyRequest>[]
   /** Which requests count. Default: all. */

@@ -37,7 +37,8 @@ export interface LimitOptions<Request> {
   readonly priority?: Priority
   /**
    * How long a request above the limit may wait for its turn, 0 to 60,000. Default: it is denied at
-   * once. If its client disconnects meanwhile, it frees its place and is not handled.
+   * once. If its client disconnects meanwhile, it frees its place and is not handled. Requests wait in
+   * the order of their arrival. While the limiter fails, none waits.
    */
   readonly maxWaitMs?: number
   /** How many requests may wait at a time. Further ones do not wait. Default: 1,000. */
@@ -78,7 +79,10 @@ export interface LimitOptions<Request> {
   readonly headers?: HeaderFamily
 }
 
-/** One rule of the option `all`. What it does not set comes from the options beside `all`. */
+/**
+ * One rule of the option `all`. What it does not set comes from the options beside `all`, whose
+ * functions are called once for each such rule.
+ */
 export type StepOptions<Request> = Pick<LimitOptions<Request>, 'rule'> &
   Partial<Pick<LimitOptions<Request>, 'key' | 'cost' | 'descriptors' | 'limits'>>
 
@@ -106,10 +110,12 @@ export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
  *
  * - `failed`: those with a status of 400 or more; `successful`: the others; `all`: the default.
  * - A function returns whether the request counts, or how many tokens it has used. With the option
- *   `all` it can return the tokens by the name of the rule; the other rules keep what they took.
+ *   `all` it can return the tokens by the name of the rule; the other rules keep their tokens, but
+ *   their permits return. A plain number other than 0 fits only rules with the same cost.
  *
  * Until then, the request holds its tokens. If its client leaves before the response begins, only a
- * number from the function changes them.
+ * number from the function changes them. If a handler writes again after it was taken to have ended,
+ * the function is called again, and the additional tokens are taken.
  */
 export type Count<Request, Response> =
   | 'all'

@@ -60,7 +60,7 @@ test('the applications for Express and Fastify refuse the 21st request', async (
   const page = 'docs/applications/node.md'
   const rules = write('rules.yaml', examplesOf(page, 'yaml').join(''))
   const nodes = await startDev('--nodes', '1', '--rules', rules)
-  const programs = examplesOf(page, 'js')
+  const programs = examplesOf(page, 'js').filter((code) => code.includes('app.listen('))
   expect(programs).toHaveLength(2)
 
   for (const code of programs) {

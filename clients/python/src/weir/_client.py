@@ -28,7 +28,18 @@ def _awaiting(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]
 
 
 class Client(Calls):
-    """Create it once. Threads can share it, and it keeps working after a fork."""
+    """Create it once. Threads can share it, and it keeps working after a fork.
+
+    It also works under eventlet and gevent. Its deadline does not count the time in which the
+    process is busy or frozen.
+
+    Calls share at most 128 connections to each node, and fewer if the limit of open files is low.
+    A call waits up to 10 deadlines for a free one. Frequent checks can keep as many again open, as
+    check streams. Calls that wait for their turn use at most a quarter of the limit of open files,
+    and at most 2,000. Further ones queue in the process.
+
+    A descriptor whose value is None is left out. A number, `date` or `datetime` is sent as text.
+    """
 
     check = _blocking(Calls._check)
     wait = _blocking(Calls._wait)
