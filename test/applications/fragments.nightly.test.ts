@@ -59,7 +59,7 @@ test('two rules give one verdict, and the real cost replaces the estimate', asyn
   const app = express()
   await runWith({ app, client, rateLimit }, example('docs/applications/node.md', 'js', 'all:'))
   app.get('/', (_request, response) => {
-    response.locals['tokensUsed'] = 200
+    response.locals.tokensUsed = 200
     response.send('hello')
   })
   const port = await listenLocally(createServer(app))

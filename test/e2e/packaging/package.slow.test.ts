@@ -4,7 +4,7 @@ import nodeModule from 'node:module'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { brokenLinks } from '../../guards/manual-rules.ts'
-import { example as pageExample } from '../../support/manual/page-examples.ts'
+import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { folderOfTest, temporaryFolder } from '../../support/temporary-folder.ts'
@@ -122,7 +122,7 @@ describe('the packed package', () => {
   test("runs the example for rate-limiter-flexible with the application's own copy", () => {
     const socket = `unix:${join(project, 'flexible.sock')}`
     const rules = [{ name: 'limits', limits: 'unlimited', limits_from_request: true }]
-    const code = pageExample('docs/applications/rate-limiter-flexible.md', 'ts').replace(
+    const code = example('docs/applications/rate-limiter-flexible.md', 'ts').replace(
       "'http://127.0.0.1:8080'",
       `'${socket}', deadlineMs: ${PATIENCE_MS}`,
     )
@@ -208,10 +208,10 @@ describe('the examples of the pages on the client, the middleware and the librar
   test('compiles every one', () => {
     expect(examples.length).toBeGreaterThanOrEqual(4)
     for (const name of ['fastify', 'express', '@types/express']) link(name)
-    const files = examples.map((example, index) => {
+    const files = examples.map((code, index) => {
       const file = `example-${index}.ts`
       // Without an import, an example would share its names with the others.
-      write(file, `${example}\nexport {}\n`)
+      write(file, `${code}\nexport {}\n`)
       return file
     })
     const { status, stdout } = compiled('--noEmit', ...files)
@@ -229,11 +229,11 @@ describe('the examples of the pages on the client, the middleware and the librar
        await import('./example.js')
        await node.close()`,
     )
-    const example = (examples[0] ?? '').replace(
+    const first = (examples[0] ?? '').replace(
       "'unix:/run/weir/weir.sock'",
       `'${socket}', deadlineMs: ${PATIENCE_MS}`,
     )
-    write('example.ts', example)
+    write('example.ts', first)
     expect(compiled('run.ts').stdout).toBe('')
     const { status, stdout, stderr } = node(['run.js'])
     expect({ status, stdout, stderr }).toEqual({
