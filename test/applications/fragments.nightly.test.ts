@@ -28,7 +28,8 @@ function runWith(variables: Readonly<Record<string, unknown>>, code: string): Pr
 
 test('the middleware before another limiter compares the decisions of both', async () => {
   const page = 'docs/tasks/migration.md'
-  const node = await nodes.create({ ...SMALL_TABLES, rules: parse(example(page, 'yaml')) })
+  const rules = parse(example(page, 'yaml', 'mode: shadow'))
+  const node = await nodes.create({ ...SMALL_TABLES, rules })
   const url = await node.listen('127.0.0.1:0')
   const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS })
   onTestFinished(() => client.close())

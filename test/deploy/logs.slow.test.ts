@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test, vi } from 'vitest'
 import { freePort } from '../../bench/harness/program.ts'
+import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { Program } from '../support/proxies/proxy-program.ts'
-import { readRepositoryFile } from './read-file.ts'
 
 const LINE = { level: 'info', event: 'started', msg: `it's "ready"` }
 
@@ -29,7 +29,8 @@ test('syslog-ng sends the log as docs/operation/logs.md says', async ({ skip }) 
   const port = await freePort()
   await once(server.listen(port, '127.0.0.1'), 'listening')
   const [, block = ''] =
-    /weir\.conf <<'END'\n(.*?)^END$/ms.exec(readRepositoryFile('docs/operation/logs.md')) ?? []
+    /weir\.conf <<'END'\n(.*?)^END$/ms.exec(example('docs/operation/logs.md', 'sh', 'syslog-ng')) ??
+    []
   const [log, config] = [join(folder, 'weir.log'), join(folder, 'syslog-ng.conf')]
   writeFileSync(log, `${JSON.stringify(LINE)}\n`)
   const source = `source s_src { file("${log}" program-override("weir") flags(no-parse)); };`

@@ -14,7 +14,7 @@ test.each([
   'operation/overload',
   'operation/regions',
 ])('the rules in docs/%s.md are valid', (page) => {
-  const files = examplesOf(`docs/${page}.md`, 'yaml')
+  const files = examplesOf(`docs/${page}.md`, 'yaml').filter((it) => !it.includes('typed_config'))
   expect(files).not.toEqual([])
   for (const file of files) expect(parseRules(file, 'rules.yaml').definitions).not.toEqual([])
 })

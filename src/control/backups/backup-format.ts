@@ -15,7 +15,7 @@ import { ClusterNotReadyError, InvalidBackupError } from './backup-error.ts'
 import { describeConversion, START_BYTES, savedAsText } from './converted-backup.ts'
 
 /**
- * A backup as bytes. `docs/operation/backups.md` describes the format.
+ * A backup as bytes. `docs/internals/formats.md` describes the format.
  *
  *     "weir backup 1\n"   header   limits ...   counts ...   summary   SHA-256 of all bytes before it
  *

@@ -198,7 +198,7 @@ const STORE = 'remove it, nodes need no store'
 
 /**
  * What replaces the options of express-rate-limit, @fastify/rate-limit and rate-limiter-flexible.
- * docs/tasks/migration.md has the same names.
+ * docs/tasks/migration.md lists only the common ones.
  */
 export const OTHER_LIBRARIES: Readonly<Record<string, string>> = {
   windowMs: LIMIT,

@@ -1,14 +1,12 @@
-import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { freePorts } from '../../chaos/free-ports.ts'
 import { envoyPackage, startEnvoy } from '../../support/envoy/envoy.ts'
 import { answerWith200, assignment, listener } from '../../support/envoy/envoy-config.ts'
+import { example } from '../../support/manual/page-examples.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import type { Program } from '../../support/proxies/proxy-program.ts'
 
-const MANUAL = resolve(import.meta.dirname, '../../../docs/tasks/migration.md')
 const REQUESTS = 40
 
 const rules = (perHour: number) => `version: 1
@@ -49,7 +47,7 @@ afterAll(async () => {
 /** With the filter in the manual before the present one. */
 function envoyConfig(ports: Readonly<Record<string, number>>): object {
   const { clients = 0, admin: adminPort = 0, upstream = 0, weir = 0, present = 0 } = ports
-  const [, yaml = ''] = /```yaml\n(name: weir\n.*?)```/s.exec(readFileSync(MANUAL, 'utf8')) ?? []
+  const yaml = example('docs/tasks/migration.md', 'yaml', 'filter_enforced')
   const filter = parse(yaml) as Filter
   const { filter_enforced: _, ...settings } = filter.typed_config
   const ofCluster = (name: string, changes: object) => ({

@@ -80,7 +80,7 @@ test('the history names the token of a change, and a read-only token changes not
 
 test('a trial replays a log, and compares decisions', async (context) => {
   const page = 'docs/tasks/migration.md'
-  const rules = example(page, 'yaml')
+  const rules = example(page, 'yaml', 'mode: shadow')
   const shell = await shellWith(rules, context)
   await shell.run(`${SERVE}\n${example(page, 'sh', 'compare')}`)
   const compare = session(example(page, 'text', 'weir compare'))

@@ -10,7 +10,7 @@ import { endNode, type RealNode } from '../../support/processes/real-node.ts'
 import { clusterOfTest } from '../../support/processes/test-clusters.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
-// Runs the recipe of docs/tasks/provider-limits.md unchanged, and checks the bounds of its reference.
+// Runs the recipe of docs/tasks/provider-limits.md unchanged, and checks the bounds of that page.
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 2 * MINUTE_MS

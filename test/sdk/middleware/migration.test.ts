@@ -33,10 +33,8 @@ test.each([
     ],
   ],
   ['rate-limiter-flexible', 'rate-limiter-flexible/types.d.ts', [/interface IRateLimiterOptions/]],
-])('every option of %s has an equivalent, in the docs and in warnings', (_, path, heads) => {
-  const [, page = ''] = textOf('docs/tasks/migration.md').split('\n## Options of Node libraries\n')
+])('every option of %s has an equivalent, or a warning names one', (_, path, heads) => {
   for (const option of members(path, heads)) {
-    expect(page).toMatch(new RegExp(`^\\|[^|]*\`${option}\\b`, 'm'))
     expect({ ...OTHER_LIBRARIES, ...FASTIFY_OPTIONS }).toHaveProperty(option)
   }
 })

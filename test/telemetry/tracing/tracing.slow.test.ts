@@ -103,7 +103,7 @@ describe('a traced check', () => {
     })
     expect(collector.text).not.toContain(SECRET_KEY)
     const page = readFileSync(
-      new URL('../../../docs/reference/reference/tracing.md', import.meta.url),
+      new URL('../../../docs/reference/tracing.md', import.meta.url),
       'utf8',
     )
     for (const name of Object.keys(checks[1]?.attributes ?? {})) expect(page).toContain(name)

@@ -9,7 +9,7 @@ import {
   type RetiredKey,
 } from './keyring.ts'
 
-// A keyring as text; see docs/operation/security.md. Each value follows its id, which is
+// A keyring as text; see docs/internals/formats.md. Each value follows its id, which is
 // also its checksum. The last line shows that the file is complete: a node may read it while it is
 // being copied, and a missing line would remove a key.
 

@@ -236,7 +236,7 @@ function remoteParent(context: TraceContext): Context {
 }
 
 /**
- * The attributes of spans, which `docs/reference/reference/tracing.md` describes. None contains a key, because keys may
+ * The attributes of spans, which `docs/reference/tracing.md` describes. None contains a key, because keys may
  * be personal data.
  */
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../../src/index.ts'
+import { example } from '../../../support/manual/page-examples.ts'
 import { PatientClock } from '../../../support/patient-clock.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
@@ -64,11 +65,10 @@ test('every command in the table of the manual is valid', async () => {
 })
 
 test.each([
-  ['json', 'tasks/managed-limits.md'],
-  ['csv', 'tasks/managed-limits.md'],
-])('the example of a %s file can be imported', async (language, name) => {
-  const block = new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'ms')
-  const file = write(language, block.exec(page(name))?.[1] ?? '')
+  ['json', example('docs/tasks/managed-limits.md', 'json')],
+  ['csv', example('docs/tasks/managed-limits.md', 'csv')],
+])('the example of a %s file can be imported', async (language, text) => {
+  const file = write(language, text)
   expect(await runLine(`weir limits import ${file}`)).toMatch(
     // Both files have the same limits.
     /^(?:2 limits are set, 0|0 limits are set, 2) were set already, 0 are invalid/,
