@@ -49,7 +49,7 @@ interface Run {
   readonly checkP99Ms: number
 }
 
-/** Time and memory of both commands: the table of docs/operation/backups.md. */
+/** Time and memory of both commands: the table of bench/COMPARISONS.md. */
 export const backups: Benchmark = {
   name: 'backups',
   rows: [ROW],

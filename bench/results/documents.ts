@@ -8,7 +8,7 @@ import { root } from '../harness/weir-process.ts'
 /** Lines of Markdown, by the name of the markers between which they belong. */
 export type Sections = Readonly<Record<string, readonly string[]>>
 
-const FILES = ['docs/reference/benchmarks.md', 'docs/operation/backups.md', 'bench/COMPARISONS.md']
+const FILES = ['docs/reference/benchmarks.md', 'bench/COMPARISONS.md']
 /** The one place that names the machine and the version of Node. */
 const MACHINE = 'machine'
 
