@@ -5,7 +5,7 @@ import type { Terminal } from '../base/terminal/terminal.ts'
 import type { LimitsInput } from '../rules/limits-input.ts'
 import { PRIORITIES } from '../rules/priority.ts'
 
-/** A command, or a group of commands. The usage text and the reference follow from this. */
+/** A command, or a group of commands. The usage text follows from this. */
 export interface CommandDefinition {
   readonly description: string
   readonly parameters?: readonly Argument[]
@@ -36,14 +36,14 @@ const TLS = [
 /** For commands that ask a data server. */
 export const URL = [
   new Option('--url <address>', ADDRESS).default('http://127.0.0.1:8080'),
-  new Option('--token-file <file>', 'file with the token for the data server'),
+  new Option('--token-file <file>', 'file with the access token for the data server'),
   ...TLS,
 ] as const
 
 /** For commands that ask an admin server. */
 export const ADMIN = [
   new Option('--admin <address>', ADDRESS).default('http://127.0.0.1:9090'),
-  new Option('--token-file <file>', 'file with the token for the admin server'),
+  new Option('--token-file <file>', 'file with the access token for the admin server'),
   ...TLS,
 ] as const
 
@@ -96,7 +96,7 @@ export const DESCRIPTOR = pairsOption(
 /** Who makes a change, and why. */
 export const AUTHOR = [
   new Option('--reason <text>', 'why it changes, for the history'),
-  new Option('--author <name>', 'who makes the change, if the token has no name'),
+  new Option('--author <name>', 'who makes the change, if the access token has no name'),
 ]
 export const DRY_RUN = new Option('--dry-run', 'only show what would change')
 

@@ -266,7 +266,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/limits/set.ts')).blockKey,
   },
   'limits grant': {
-    description: 'give a key extra tokens until its quota renews; its plan and its use stay',
+    description: 'give a key extra tokens until its quota renews; its plan and its usage stay',
     options: [
       ...GRANT,
       new Option('--amount <tokens>', 'how many more')
@@ -395,7 +395,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/limits/adapt.ts')).adapt,
   },
   quotas: {
-    description: 'list the quotas of Envoys and their use, on all nodes',
+    description: 'list the Envoy quotas and their usage, on all nodes',
     options: [
       ...ADMIN,
       new Option('--rule <name>', 'only the keys of this rule'),
@@ -430,7 +430,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     options: [
       ...ADMIN,
       OUTPUT,
-      new Option('--ready', 'only check whether the node accepts requests; needs no token'),
+      new Option('--ready', 'only check whether the node accepts requests; needs no access token'),
     ],
     load: async () => (await import('./commands/doctor.ts')).doctor,
   },
@@ -480,39 +480,45 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/rules/rules.ts')).printSchema,
   },
   keygen: {
-    description: 'create the key that all nodes of a cluster share',
+    description: 'create the cluster key, which all nodes share',
     options: [
       new Option(
         '--out <file>',
-        'write the key to a new file that only its owner can read (default: print it)',
+        'write the cluster key to a new file that only its owner can read (default: print it)',
       ),
     ],
     load: async () => (await import('./commands/keygen.ts')).keygen,
   },
   keyring: {
-    description: 'change the key of a cluster, without downtime and without losing counts',
+    description: 'change the cluster key, without downtime and without losing counts',
   },
   'keyring add': {
-    description: 'step 1: add a new key, which nodes accept but do not use yet',
+    description: 'step 1: add a new cluster key, which nodes accept but do not use yet',
     parameters: [SECRET_FILE],
     options: [new Option('--out <file>', 'write to a new file (default: replace the file)')],
     load: async () => (await import('./commands/keyring.ts')).addKey,
   },
   'keyring use': {
-    description: 'step 2: make the new key the primary one, which nodes use',
-    parameters: [SECRET_FILE, new Argument('[id]', 'the id of the key (default: the newest)')],
+    description: 'step 2: make the new cluster key the primary one, which nodes use',
+    parameters: [
+      SECRET_FILE,
+      new Argument('[id]', 'the id of the cluster key (default: the newest)'),
+    ],
     load: async () => (await import('./commands/keyring.ts')).useKey,
   },
   'keyring remove': {
-    description: 'step 3: remove the old key, so that no node can join with it',
+    description: 'step 3: remove the old cluster key, so that no node can join with it',
     parameters: [
       SECRET_FILE,
-      new Argument('[id]', 'the id of the key (default: all that are older than the primary one)'),
+      new Argument(
+        '[id]',
+        'the id of the cluster key (default: all that are older than the primary one)',
+      ),
     ],
     load: async () => (await import('./commands/keyring.ts')).removeKey,
   },
   'keyring wait': {
-    description: 'after each step: wait until all nodes have the keys of the file',
+    description: 'after each step: wait until all nodes have the cluster keys of the file',
     parameters: [READ_SECRET_FILE],
     options: [
       ...ADMIN,
@@ -523,7 +529,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/keyring.ts')).waitForKeys,
   },
   'keyring list': {
-    description: 'list the ids of the keys in the file',
+    description: 'list the ids of the cluster keys in the file',
     parameters: [READ_SECRET_FILE],
     load: async () => (await import('./commands/keyring.ts')).listKeys,
   },
@@ -544,7 +550,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/backups/backup.ts')).backup,
   },
   restore: {
-    description: 'merge a backup into a running cluster; newer use and later changes stay',
+    description: 'merge a backup into a running cluster; newer usage and later changes stay',
     parameters: [
       new Argument('<path>', 'a file; a folder, for its last backups; - for standard input'),
     ],

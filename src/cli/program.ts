@@ -4,6 +4,7 @@ import { currentRelease } from '../base/release.ts'
 import { CommandError, type ExitCode } from '../base/terminal/exit-code.ts'
 import { commanderLines } from '../base/terminal/output.ts'
 import type { Terminal } from '../base/terminal/terminal.ts'
+import { COMMAND_NOTES } from './command-notes.ts'
 import { ADMIN, type CommandDefinition, JSON_OUTPUT, OUTPUT, URL } from './command-options.ts'
 import { COMMAND_GROUPS, COMMANDS } from './command-table.ts'
 import { accessToOwnNode } from './own-node.ts'
@@ -19,6 +20,7 @@ export async function run(args: readonly string[], terminal: Terminal): Promise<
   for (const { group, words, definition } of commandsByGroup()) {
     program.commandsGroup(`${group}:`)
     const command = addCommand(program, words.split(' '), definition)
+    command.addHelpText('after', COMMAND_NOTES[words] ?? '')
     const { load } = definition
     if (load === undefined) continue
     command.action(async () => {

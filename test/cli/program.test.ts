@@ -104,6 +104,11 @@ describe('weir', () => {
     },
   )
 
+  it('prints the notes of a command below its options', async () => {
+    await weir('cluster', 'status', '--help')
+    expect(terminal.printed.join('\n')).toMatch(/help for command\n\n.*\n {2}LINKED /s)
+  })
+
   it('lists each command once, below the heading of its group', async () => {
     await weir('--help')
     const sections = terminal.printed.join('\n').split('\n\n')

@@ -2,25 +2,14 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { replaceSection } from '../../sim/command/output/markdown-section.ts'
-import { flagName, variableName } from '../../src/base/options/option-text.ts'
+import { NONE } from '../../src/base/options/option-text.ts'
 import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
+import { COMMAND_NOTES } from '../../src/cli/command-notes.ts'
 import { COMMANDS } from '../../src/cli/command-table.ts'
 import { describeDefault, OPTION_NAMES } from '../../src/cli/server/options.ts'
 import { UNIT_MS } from '../../src/rules/values/duration.ts'
 
 const UPDATE = 'The table is out of date. Run `npm run surface`.'
-
-/** The pages that explain commands. */
-const PAGES: ReadonlyMap<string, string> = new Map([
-  ['ratelimit', '../applications/envoy.md#in-place-of-envoyproxyratelimit'],
-  ['compare', '../tasks/migration.md'],
-  ['rollout', '../tasks/managed-limits.md#try-new-limits-on-some-keys'],
-  ['rules check', 'errors.md#files-and-options'],
-  ['rules test', 'rules.md#testing-rules'],
-  ['rules replay', '../tasks/migration.md#before-the-trial'],
-  ['rules convert', 'integrations/envoy.md#rules-files'],
-  ['sim', '../internals/simulator.md'],
-])
 
 function pathOf(page: string): string {
   return join(import.meta.dirname, '../../docs/reference', page)
@@ -47,19 +36,18 @@ function cellsOf(line: string): string[] {
 describe('the reference of options', () => {
   const text = page('options.md')
 
-  it('lists every option with its flag, variable and default', async () => {
-    const rows = OPTION_NAMES.map((name) => {
+  it('lists every default', async () => {
+    const rows = OPTION_NAMES.filter((name) => describeDefault(name) !== NONE).map((name) => {
       const fallback = describeDefault(name)
-      const cells = [name, flagName(name), variableName(name)].map((cell) => `\`${cell}\``)
-      return `| ${cells.join(' | ')} | ${fallback.includes(' ') ? fallback : `\`${fallback}\``} |`
+      return `| \`${name}\` | ${fallback.includes(' ') ? fallback : `\`${fallback}\``} |`
     })
-    const head = ['| property | flag | variable | default |', '| --- | --- | --- | --- |']
+    const head = ['| option | default |', '| --- | --- |']
     const updated = replaceSection(text, 'options', [...head, ...rows])
     await expect(updated, UPDATE).toMatchFileSnapshot(pathOf('options.md'))
   })
 
   it('explains every option once', () => {
-    const explained = [...text.matchAll(/^\*\*`(\w+)`\*\*/gm)].map(([, name]) => name)
+    const explained = [...text.matchAll(/\*\*`(\w+)`\*\*/g)].map(([, name]) => name)
     expect(explained.sort()).toEqual([...OPTION_NAMES].sort())
   })
 })
@@ -75,22 +63,12 @@ describe('the reference of the command line', () => {
     expect(documented).toEqual(Object.entries(EXIT_CODES))
   })
 
-  it('lists the commands', async () => {
-    // This table leaves out the commands of these groups.
-    const listed = Object.entries(COMMANDS).filter(([name]) => {
-      return !/^(limits|rollout|cluster|keyring) /.test(name)
-    })
-    const rows = listed.map(([name, { description }]) => {
-      const page = PAGES.get(name)
-      const command = page === undefined ? `\`weir ${name}\`` : `[\`weir ${name}\`](${page})`
-      return `| ${command} | ${description} |`
-    })
-    const updated = replaceSection(text, 'commands', [
-      '| command | does |',
-      '| --- | --- |',
-      ...rows,
-    ])
-    await expect(updated, UPDATE).toMatchFileSnapshot(pathOf('cli.md'))
+  it('has sections and help notes only for commands that exist', () => {
+    const described = [
+      ...(text.match(/(?<=^## weir )[a-z ]+/gm) ?? []),
+      ...Object.keys(COMMAND_NOTES),
+    ]
+    expect(described.filter((words) => !(words in COMMANDS))).toEqual([])
   })
 
   it('lists every log event of weir serve', () => {

@@ -92,7 +92,10 @@ export const OPTIONS = defineOptions({
     summary: 'addresses for checks: host:port or unix:/path, comma separated',
     defaultText: '127.0.0.1:8080',
   },
-  dataTokenFile: { ...FILE, summary: 'file with the tokens for checks over HTTP, one per line' },
+  dataTokenFile: {
+    ...FILE,
+    summary: 'file with the access tokens for checks over HTTP, one per line',
+  },
   rls: {
     parse: noneOr(LISTEN_ADDRESS),
     placeholder: 'address',
@@ -119,14 +122,20 @@ export const OPTIONS = defineOptions({
     summary: 'the rule for keys of Redis clients; it needs limits_from_request: true',
     defaultDescription: 'the only rule that accepts limits',
   },
-  redisTokenFile: { ...FILE, summary: 'file with the tokens for Redis clients, one per line' },
+  redisTokenFile: {
+    ...FILE,
+    summary: 'file with the access tokens for Redis clients, one per line',
+  },
   admin: {
     parse: LISTEN_ADDRESS,
     placeholder: 'address',
     summary: 'address for health, metrics and administration',
     defaultText: '127.0.0.1:9090',
   },
-  adminTokenFile: { ...FILE, summary: 'file with the tokens for the admin server, one per line' },
+  adminTokenFile: {
+    ...FILE,
+    summary: 'file with the access tokens for the admin server, one per line',
+  },
   tlsCert: { ...FILE, summary: 'TLS certificate of all TCP servers, in PEM' },
   tlsKey: { ...FILE, summary: 'private key of the TLS certificate, in PEM' },
   tlsClientCa: {
@@ -167,7 +176,7 @@ export const OPTIONS = defineOptions({
   },
   secretFile: {
     ...FILE,
-    summary: 'file with the key that all nodes share, from weir keygen or weir keyring',
+    summary: 'file with the cluster key, from weir keygen or weir keyring',
   },
   allowPeers: {
     parse: listOf(validatedBy(parsePeerId)),
@@ -301,6 +310,10 @@ export const OPTIONS = defineOptions({
     defaultText: 'text',
   },
   keysMax: {
+    // A rule takes up to keysMax · (40 + limits · (20 + 4 · slices)) bytes, with 18 or more slices.
+    // Keys with limits of their own take up to 64 further tables, one for each period, and more if
+    // they change their limits. There, each limit needs 20 bytes more, and a table with some
+    // thousand keys has an index of 8 to 16 · keysMax bytes.
     parse: parseWholeNumber(1_000, KEYS_MAX_MAX),
     placeholder: 'keys',
     summary: 'maximum number of keys per rule; further keys evict the least used ones',

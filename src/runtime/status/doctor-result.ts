@@ -1,6 +1,6 @@
 /** The result of a check of `weir doctor`. */
 export interface DoctorResult {
-  /** Stable; see docs/reference/cli.md. */
+  /** Stable; see `weir doctor --help`. */
   readonly check: string
   readonly result: 'pass' | 'warn' | 'fail'
   readonly detail: string

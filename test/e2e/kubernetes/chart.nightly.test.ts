@@ -371,7 +371,7 @@ describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
     }
     const before = await nodeId()
     const [, flags = ''] =
-      /`(--take-ownership [^`]*)`/.exec(readRepositoryFile('docs/operation/upgrade.md')) ?? []
+      /`(--take-ownership [^`]*)`/.exec(readRepositoryFile('CHANGELOG.md')) ?? []
     await release.upgrade(`${RULES}replicas: 1`, ...flags.split(' '))
     expect(await nodeId()).toBe(before ?? 'an id')
     // kubectl has written this field, too.

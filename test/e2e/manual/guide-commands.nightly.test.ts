@@ -153,7 +153,7 @@ test('the commands of an upgrade run', async (context) => {
   const shell = await shellWith(rules, context)
   shell.files.write('access.log', LOG_LINE.repeat(312))
   await shell.run(SERVE)
-  const pages = ['docs/operation/upgrade.md', 'docs/operation/upgrade.md']
+  const pages = ['docs/operation/upgrade.md', 'CHANGELOG.md']
   const shown = pages.flatMap(inlineCodeOf)
   for (const [command, rest, printed] of [
     ['weir doctor', '', /PASS +rules/],

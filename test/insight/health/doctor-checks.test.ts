@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { COMMAND_NOTES } from '../../../src/cli/command-notes.ts'
 import { DOCTOR_CHECKS, runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import type { MemberReport, NodeStatus } from '../../../src/runtime/node-api.ts'
 
@@ -260,11 +260,9 @@ describe('the checks of weir doctor', () => {
     ).not.toContain('warn')
   })
 
-  it('are listed in the reference in the same order', () => {
-    const page = readFileSync(new URL('../../../docs/reference/cli.md', import.meta.url), 'utf8')
-    const [, table = ''] = page.split('| check | does not pass when |')
-    const documented = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `([\w-]+)` \|/gm)]
-    expect(documented.map(([, check]) => check)).toEqual(['reachable', ...DOCTOR_CHECKS.keys()])
+  it('are listed in the help in the same order', () => {
+    const documented = COMMAND_NOTES.doctor?.match(/(?<=^ {2})[\w-]+/gm)
+    expect(documented).toEqual(['reachable', ...DOCTOR_CHECKS.keys()])
   })
 })
 
