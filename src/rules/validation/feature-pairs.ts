@@ -74,7 +74,7 @@ export type Condition = keyof typeof CONDITIONS
 
 const OWNER_DECIDES = 'the owner decides each check of such keys'
 
-/** `weir rules check`, reloads and the API refuse these pairs, and docs/reference/rules.md lists them. */
+/** `weir rules check`, reloads and the API report these pairs. docs/reference/rules.md lists the errors. */
 export const REFUSALS: readonly Refusal[] = [
   {
     feature: 'local',

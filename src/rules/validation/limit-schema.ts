@@ -102,14 +102,15 @@ function limitSchema<R extends TSchema, More extends TProperties>(rate: R, more:
           type: 'string',
           title: 'one of aligned and first-hit',
           description:
-            'For fixed windows: aligned windows follow each other from 1970 on (the default); a first-hit window starts with the first check of the key.',
+            'For fixed windows: aligned windows follow each other from 1970 on (the default); a first-hit window starts with the first admission of the key, and a refund of all its tokens closes it.',
           default: 'aligned',
         }),
       ),
       timezone: Type.Optional(
         Type.String({
           title: 'a time zone such as Europe/Berlin',
-          description: 'For calendar windows. Default: UTC.',
+          description:
+            'For calendar windows. Days with a clock change have 23 or 25 hours, and hours follow the standard time of the zone. Default: UTC.',
           default: 'UTC',
         }),
       ),

@@ -63,7 +63,7 @@ const OvershootSchema = Type.Unsafe<number | string>({
 const BillingDayTemplateSchema = Type.String({
   title: 'a template such as {descriptor.since}, or a date',
   description:
-    'The start of the subscription of a key. Its limits per month and year renew on that day. Default: they follow the calendar.',
+    'The start of the subscription of a key. Its limits per month and year renew on that day. The date may lie in the future. A clock time that the zone skips is an hour later on that day. Default: they follow the calendar.',
   minLength: 1,
   maxLength: TEXT_CHARACTERS_MAX,
   examples: ['{descriptor.since}'],
@@ -118,14 +118,14 @@ const RuleNameSchema = Type.String({
 const LoosePathsSchema = Type.Boolean({
   title: 'true or false',
   description:
-    'Whether paths are compared without case and without a slash at the end, as by Express. Default: false.',
+    'Whether paths are compared without case and without a slash at the end, as by Express. {path} in a key is then in lower case and without this slash. Default: false.',
   default: false,
 })
 
 const KeyTemplateSchema = Type.String({
   title: 'text with variables, such as "{header.x-api-key}"',
   description:
-    'Who is limited. Variables: {header.…}, {query.…}, {cookie.…}, {descriptor.…}, {method}, {path}, {host}, {ip}, {ip/24,64}, {rule}.',
+    'Who is limited. Variables: {header.…}, {query.…}, {cookie.…}, {descriptor.…}, {method}, {path}, {host}, {ip}, {ip/24,64}, {rule}. Addresses, hosts, methods and paths are normalised, but headers are not. Different values never give the same key: {query.a}:{query.b} with x:y and z gives x%3Ay:z, and a colon separates adjacent variables. A value is hashed if it is not UTF-8, or looks like ~empty, ~else: or ~sha256:.',
   minLength: 1,
   maxLength: TEXT_CHARACTERS_MAX,
   examples: ['{header.x-api-key}'],
@@ -157,7 +157,7 @@ const MatchSchema = Type.Object(
       Type.Unsafe<string>({
         ...globSchema(
           'a path such as /v1/**',
-          '`*` matches any text within a segment, `**` any number of segments, including none.',
+          '`*` matches any text within a segment, `**` any number of segments, including none. A `*` alone needs a segment that is not empty. Paths are compared without their query, with `%6c` as `l`, `//` as `/`, and `/./` and `/x/..` resolved.',
         ),
         pattern: '^/|^\\*\\*',
       }),
@@ -165,7 +165,7 @@ const MatchSchema = Type.Object(
     host: Type.Optional(
       globSchema(
         'a host such as *.example.com',
-        '`*` matches one label, `**` any number of labels.',
+        '`*` matches one label, `**` any number of labels. Port and case are ignored, and an international name equals its `xn--` form.',
       ),
     ),
     ip: Type.Optional(
@@ -334,7 +334,7 @@ function ruleSchema<L extends TSchema>(limits: L) {
       ),
       block: Type.Optional(
         durationSchema(
-          'How long all checks of a key are denied after a denial. Default: no block.',
+          'How long all checks of a key are denied after a denial, in all tiers. Denials during a block do not extend it. Only the owner of the key starts one, if this rule denies a check that costs tokens and cannot wait for them. A waiting check never causes a block or a drain by its place in the queue, or by a lack of permits. Default: no block.',
           ['5m'],
         ),
       ),
@@ -417,7 +417,7 @@ function overridesSchema<L extends TSchema>(limits: L) {
       key: Type.String({
         title: 'text, in which * matches any characters',
         description:
-          'An exact key has precedence over a pattern, and a longer pattern over a shorter one.',
+          'An exact key has precedence over a network such as 172.16.0.0/12, and a network over a pattern. A smaller network has precedence over a larger one, and a longer pattern over a shorter one.',
         minLength: 1,
         maxLength: TEXT_CHARACTERS_MAX,
         examples: ['acme-*'],

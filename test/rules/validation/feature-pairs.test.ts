@@ -134,17 +134,17 @@ test('the list agrees with the core about the limits of each way to decide', () 
   }
 })
 
-test('the reference lists the refused pairs', async () => {
+test('the reference lists the pairs that are errors', async () => {
   const nameOf = (feature: Feature) => {
     const name = FEATURES[feature]
     return /^\S+$|: |^weir /.test(name) ? `\`${name}\`` : name
   }
-  const rows = REFUSALS.map(({ feature, others, only, reason, instead }) => {
+  const errors = REFUSALS.filter(({ instead }) => instead === undefined)
+  const rows = errors.map(({ feature, others, only, reason }) => {
     const second = [others.map(nameOf).join(', '), ...(only ? [CONDITIONS[only]] : [])].join(', ')
-    const result = instead === undefined ? 'error' : `warning: ${instead}`
-    return `| ${nameOf(feature)} | ${second} | ${reason} | ${result} |`
+    return `| ${nameOf(feature)} | ${second} | ${reason} |`
   })
-  const table = ['| feature | with | reason | result |', '| --- | --- | --- | --- |', ...rows]
+  const table = ['| feature | with | reason |', '| --- | --- | --- |', ...rows]
   const path = fileURLToPath(new URL('../../../docs/reference/rules.md', import.meta.url))
   const updated = readFileSync(path, 'utf8').replace(
     /(?<=<!-- pairs:begin -->\n).*(?=<!-- pairs:end -->)/s,
