@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// "Check streams" in docs/reference/http.md describes the protocol.
+// docs/internals/check-streams.md describes the protocol.
 const (
 	streamProtocol = "weir-checks/1"
 	streamHeader   = "Weir-Stream"

@@ -2,7 +2,8 @@
 export const METRIC_TEXTS = {
   rate_limiter_latency_seconds:
     'Time from a parsed request to its decision; a batch is one observation.',
-  rate_limiter_checks_total: 'Number of checks.',
+  rate_limiter_checks_total:
+    'Number of checks. It includes reservations, checks with cost 0, and checks that other nodes decided.',
   rate_limiter_denials_total: 'Number of denied checks.',
   rate_limiter_adjustments_total:
     'Number of refunds, penalties, reservations, settlements and resets.',
@@ -10,10 +11,10 @@ export const METRIC_TEXTS = {
   rate_limiter_overshoot_bound_tokens:
     'Tokens that may have been admitted above the limit of a key in the last minute.',
   rate_limiter_region_checks_total:
-    'Number of checks, by whether they had to wait for another region.',
+    'Number of checks, by whether they had to wait for another region. A fallback for an owner in another region counts as elsewhere.',
   rate_limiter_keys: 'Number of keys in the tables.',
   rate_limiter_used_ratio:
-    'The highest share of its limit that a key has in use, of a sample of keys.',
+    'The highest share of its limit that a key has in use, of a sample of keys. Above 1, the nodes have admitted more than the limit, or a key has debts.',
   rate_limiter_peers: 'Number of other members by state.',
   rate_limiter_partition_weight:
     'Share of the limits that this node may use, by number of members.',
@@ -31,15 +32,17 @@ export const METRIC_TEXTS = {
   rate_limiter_gossip_messages_total: 'Number of gossip frames.',
   rate_limiter_gossip_bytes_total: 'Size of gossip frames in bytes.',
   rate_limiter_fallbacks_total:
-    'Number of checks that this node decided in place of the owner of the key.',
+    'Number of checks that this node decided in place of the owner of the key. hop_limit: forwarded too often; unknown_rule: the owner lacks the rule; backlog: too many checks wait for peers; not_in_ring: this node joins or leaves; deadline: the owner did not answer within the timeout of the client.',
   rate_limiter_malformed_frames_total: 'Number of invalid frames from peers, which are ignored.',
   rate_limiter_snapshots_total: 'Number of scheduled snapshots of slow limits.',
-  rate_limiter_snapshots_refused_total: 'Number of snapshots that were not usable at the start.',
+  rate_limiter_snapshots_refused_total:
+    'Number of snapshots that were not usable at the start. version: from another version of Weir; foreign: another cluster key or cluster name; future: the clock was set back; stale: all counts had expired, so nothing is lost.',
   rate_limiter_snapshot_timestamp_seconds:
     'Time of the data in the snapshot on disk, in seconds since 1970; 0 without a snapshot.',
   rate_limiter_rollout_info: 'The last rollout of a rule or tier with its state; always 1.',
   rate_limiter_rollout_checks: 'Number of checks on all nodes that a rollout compares.',
-  rate_limiter_rollout_share: 'Share of these checks that were refused, failed or slow.',
+  rate_limiter_rollout_share:
+    'Share of these checks that were refused, failed or slow. failed: the owner did not decide in time; slow: above 10 ms.',
   rate_limiter_adaptive_ratio:
     'Share of the limits of a rule with adapt that applies, or would apply in shadow mode.',
   rate_limiter_quota_requests_total: 'Requests that gateways have decided by their quotas.',
@@ -62,13 +65,14 @@ export const METRIC_TEXTS = {
     'Number of requests that were rejected because the event loop lagged and their tenant used more than its share.',
   rate_limiter_unauthorized_total:
     'Number of requests to the admin and data servers, and of commands of Redis clients, without a valid token.',
-  rate_limiter_counts_refused_total: 'Number of counts from peers that were rejected.',
+  rate_limiter_counts_refused_total:
+    'Number of counts from peers that were rejected. expired: too old to matter; foreign: no place for this rule or key; future: from a clock more than a second ahead; violations: in the name of another node, or above a limit, which should only happen while rules differ.',
   rate_limiter_peers_distrusted_total:
     'Number of times that a peer was blocked temporarily because of invalid frames.',
   rate_limiter_keys_evicted_total: 'Number of keys that were evicted from full tables.',
   rate_limiter_ring_changes_total: 'Number of changes of the ring members.',
   rate_limiter_hand_overs_aborted_total:
-    'Number of leaving peers whose counts did not all arrive at this node, or did not fit.',
+    'Number of leaving peers whose counts did not all arrive at this node, or did not fit. A peer that ends too early is not counted while all nodes hold all keys.',
   rate_limiter_copies_lost: '1 if some keys may have lost all copies of their counts.',
   rate_limiter_log_lines_lost_total: 'Number of lines that could not be written to the log.',
   rate_limiter_event_loop_lag_seconds: 'Lag of each tick of the node.',

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { buildServers } from '../../support/http/http-servers.ts'
 
 const PAGE = new URL('../../../docs/reference/http.md', import.meta.url)
+const ADMIN_EXAMPLES = new URL('admin-examples.md', import.meta.url)
 
 /** Fields that every answer has and the examples omit. */
 const COMMON_FIELDS = new Set(['date', 'connection', 'content-length'])
@@ -35,7 +36,7 @@ function blocks(page: string, language: string): string[] {
 test('the examples in the HTTP reference match the actual responses', async () => {
   const page = await readFile(PAGE, 'utf8')
   const rules = JSON.parse(blocks(page, 'json')[0] ?? '') as object
-  const messages = blocks(page, 'http').map(parseMessage)
+  const messages = blocks(page + (await readFile(ADMIN_EXAMPLES, 'utf8')), 'http').map(parseMessage)
   const doors = buildServers({ rules, discovery: { join: () => true } })
   expect(messages.length).toBeGreaterThanOrEqual(16)
 

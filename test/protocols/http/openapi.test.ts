@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { buildServers, postJson } from '../../support/http/http-servers.ts'
 import { forGenerators } from '../../support/openapi/for-generators.ts'
 import { type Description, describeRoutes } from '../../support/openapi/routes.ts'
+import { OPERATION_TEXTS } from '../../support/openapi/texts.ts'
 
 const REFERENCE = new URL('../../../docs/reference/openapi.json', import.meta.url)
 
@@ -122,4 +123,12 @@ describe('the OpenAPI description', () => {
     ])
     expect(Object.keys(paths['/v1/gate'])).toHaveLength(8)
   })
+})
+
+test('each text for OpenAPI belongs to an operation', async () => {
+  const { paths } = JSON.parse(await readFile(REFERENCE, 'utf8')) as Description
+  for (const operation of Object.keys(OPERATION_TEXTS)) {
+    const [method = '', url = ''] = operation.split(' ')
+    expect(paths[url]?.[method], operation).toHaveProperty('description')
+  }
 })

@@ -8,6 +8,7 @@ import {
 import type { LimitInput } from '../../../src/rules/limits-input.ts'
 import type { Description, Json } from './routes.ts'
 import { Member, MemberReport, Settings } from './status-schemas.ts'
+import { OPERATION_TEXTS, withFieldTexts } from './texts.ts'
 
 /**
  * Rewrites the description of the routes for generators of clients. The node validates with `if` and
@@ -29,12 +30,16 @@ export function forGenerators({ paths, components, ...head }: Description): Desc
     paths: mapValues(plain, (operations, url) => {
       return mapValues(operations, (operation, method) => ({
         operationId: operationId(method, url),
+        description: OPERATION_TEXTS[`${method} ${url}`]?.join(' '),
         ...accessTo(url),
         ...withReferences(withBinaryBody(operation)),
       }))
     }),
     components: {
-      schemas: { ...components.schemas, ...mapValues(named, withReferences) },
+      schemas: mapValues(
+        { ...components.schemas, ...mapValues(named, withReferences) },
+        withFieldTexts,
+      ),
       securitySchemes: {
         bearer: { type: 'http', scheme: 'bearer' },
         weirToken: { type: 'apiKey', in: 'header', name: 'Weir-Token' },

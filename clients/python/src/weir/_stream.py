@@ -1,6 +1,6 @@
 """A connection that carries checks as lines, one at a time.
 
-A line costs both sides much less than a request. See "Check streams" in docs/reference/http.md.
+A line costs both sides much less than a request. See docs/internals/check-streams.md.
 """
 
 from typing import Any

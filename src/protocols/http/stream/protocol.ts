@@ -1,6 +1,6 @@
 /**
  * A check stream is one connection for many checks at a time. It begins as an HTTP request, and then
- * carries lines of JSON in both directions. "Check streams" in docs/reference/http.md has an example.
+ * carries lines of JSON in both directions. docs/internals/check-streams.md has an example.
  *
  * Clients import this file, so it must not import code of the node.
  */
