@@ -66,13 +66,12 @@ test('two rules give one verdict, and the real cost replaces the estimate', asyn
   const port = await listenLocally(createServer(app))
   const headers = { 'x-api-key': 'ada', 'x-team': 'red' }
   const send = async () => (await fetch(`http://127.0.0.1:${port}/`, { headers })).status
-  const left = async (rule: string, key: string) =>
-    (await node.check({ rule, key, cost: 0 })).remaining
+  const stateOf = (rule: string, key: string) => node.check({ rule, key, cost: 0 })
 
   expect(await send()).toBe(200)
-  await expect.poll(() => left('tokens', 'red')).toBe(3_900)
+  await expect.poll(() => stateOf('tokens', 'red')).toMatchObject({ remaining: 3_900 })
   expect(await send()).toBe(429)
-  expect(await left('per-user', 'ada')).toBe(4)
+  expect(await stateOf('per-user', 'ada')).toMatchObject({ remaining: 4 })
 })
 
 test('a program waits until its node has found the others', async () => {
