@@ -2,7 +2,7 @@ import { existsSync, lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
-import { parse, stringify } from 'yaml'
+import { parse, parseAllDocuments, stringify } from 'yaml'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
 import { example } from '../support/manual/page-examples.ts'
@@ -53,7 +53,9 @@ test.each([
   ['applications/envoy', 'rls'],
 ])('the manual %s has valid settings', (page, first) => {
   const blocks = readRepositoryFile(`docs/${page}.md`).matchAll(/```yaml\n(.*?)```/gs)
-  const settings = [...blocks].map(([, text = '']) => parse(text)).filter((one) => first in one)
+  const settings = [...blocks]
+    .flatMap(([, text = '']) => parseAllDocuments(text).map((document) => document.toJS()))
+    .filter((one) => first in one)
   expect(settings).toHaveLength(1)
   expect(isValid(settings[0]) || isValid.errors).toBe(true)
   const { definitions } = parseRules(stringify(settings[0].rules), 'rules.yaml')
