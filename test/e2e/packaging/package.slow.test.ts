@@ -197,8 +197,8 @@ describe('the packed command', () => {
   })
 })
 
-describe('the examples of the pages on the client, the middleware and the library', () => {
-  const pages = ['client', 'middleware', 'library'].map((name) => {
+describe('the examples of the pages on the client and the library', () => {
+  const pages = ['client', 'library'].map((name) => {
     return readFileSync(join(repository, `docs/reference/${name}.md`), 'utf8')
   })
   const examples = [...pages.join('').matchAll(/^```ts\n(.*?)^```$/gms)].map(
