@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import {
   afterAll,
   beforeAll,
@@ -14,7 +16,7 @@ import { parse } from 'yaml'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { manifestsIn } from '../../deploy/chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
-import { example } from '../../support/manual/page-examples.ts'
+import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { Authority } from '../../support/network/certificates.ts'
 import { mainCases, runsAllCases } from '../../support/nightly-sample.ts'
 import { repository } from '../../support/repository-copy.ts'
@@ -30,6 +32,8 @@ import { Scraper } from './scraper.ts'
 // The chart on a real Kubernetes, with Helm 4. Each test has its own namespace, so `-t` can select it.
 
 const PAGE = 'docs/operation/kubernetes.md'
+const BACKUPS_PAGE = 'docs/operation/backups.md'
+const RECOVERY_PAGE = 'docs/operation/recovery.md'
 const LONG = { timeout: 420_000 }
 /** What Pod Security "restricted" asks of each container. */
 const WAITING_CONTAINER = {
@@ -69,13 +73,10 @@ function describeBeforeRelease(name: string, options: TestOptions, tests: () => 
 async function deploySidecars(
   release: Release,
   replicas: number,
-  values = '',
+  values = RULES,
   listen = '127.0.0.1:8080',
 ): Promise<void> {
-  await run(
-    release.upgradeCommand(),
-    `${RULES}mode: sidecar\nsidecar: { applicationPorts: [] }\n${values}`,
-  )
+  await run(release.upgradeCommand(), `${values}\nmode: sidecar\nsidecar: { applicationPorts: [] }`)
   const notes = await run(release.command('helm', 'get', 'notes', 'weir'))
   const { spec } = parse(
     notes.replace('NOTES:', '').replace(/(?<=WEIR_LISTEN, value: ")[^"]+/, listen),
@@ -102,7 +103,7 @@ function pidOfNode(pod: string): number {
   return Number(pid)
 }
 
-// The first three groups run alone: they disturb the cluster, or count on answers that are not late.
+// The first five groups run alone: they disturb the cluster, or count on answers that are not late.
 describe('restarts', LONG, () => {
   test.for(mainCases(1, ['cluster', 'daemonset']))(
     'a rolling restart in mode %s fails no check and keeps the counts',
@@ -131,7 +132,7 @@ describeBeforeRelease('fleets', LONG, () => {
   test('sidecars are deployed, scaled in and deleted by force: no count is lost, no alert stays', async (context) => {
     const release = await Release.prepare(cluster, context)
     // A sidecar listens on the pod's address only if Prometheus asks it.
-    await deploySidecars(release, 9, 'resources: { requests: { cpu: 50m } }', ':8080')
+    await deploySidecars(release, 9, `${RULES}resources: { requests: { cpu: 50m } }`, ':8080')
     const pods = () => release.pods('weir=weir')
     const admitted = async () => release.admitted('a', (await pods())[0]?.url)
     const settle = async (replicas: number) => {
@@ -247,6 +248,140 @@ describeBeforeRelease('nodes', LONG, () => {
     } finally {
       for (const machine of [second, third]) await machine.setLink('up')
     }
+  })
+})
+
+describeBeforeRelease('backups', LONG, () => {
+  const QUOTA = `${RULES}    - { name: api, limits: [{ rate: 1000/month }] }\n`
+  const CUSTOMER = ['--rule=api', '--key=acme']
+  const NEVER = '0 0 31 2 *'
+
+  /** Creates the claim and the Secret that the manual asks for. Returns the values of the chart. */
+  async function prepareBackups(release: Release): Promise<string> {
+    const { backups } = parse(example(BACKUPS_PAGE, 'yaml', 'claimName'))
+    const token = `--from-literal=admin.token=${randomBytes(32).toString('hex')}`
+    await release.kubectl('create', 'secret', 'generic', backups.tokenSecretName, token)
+    const metadata = { name: backups.claimName }
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '64Mi' } } }
+    await release.apply(
+      JSON.stringify({ kind: 'PersistentVolumeClaim', apiVersion: 'v1', metadata, spec }),
+    )
+    return `${QUOTA}backups: ${JSON.stringify({ ...backups, schedule: NEVER, keep: 2 })}`
+  }
+
+  /** Lets Kubernetes start the backup Job, and waits until one has succeeded. */
+  async function backUpOnSchedule(release: Release): Promise<void> {
+    const setSchedule = (schedule: string) =>
+      run(
+        release.upgradeCommand('--reuse-values', '--no-hooks'),
+        JSON.stringify({ backups: { schedule } }),
+      )
+    const status = (field: string) =>
+      release.kubectl('get', 'cronjob/weir-backup', `--output=jsonpath={.status.${field}}`)
+    await setSchedule('* * * * *')
+    await expect.poll(() => status('lastSuccessfulTime'), SLOWLY).not.toBe('')
+    await setSchedule(NEVER)
+    await expect.poll(() => status('active'), SLOWLY).toBe('')
+  }
+
+  test.for([
+    { mode: 'sidecar', workload: 'deployment/shop', selector: 'weir=weir' },
+    { mode: 'cluster', workload: 'statefulset/weir', selector: 'app=weir' },
+  ])(
+    'the Jobs bring back usage and limits after all pods and their data are lost, in mode $mode',
+    async ({ mode, workload, selector }, context) => {
+      const release = await Release.prepare(cluster, context)
+      const values = await prepareBackups(release)
+      if (mode === 'sidecar') await deploySidecars(release, 2, values)
+      else await release.upgrade(`${values}\nreplicas: 2`, NO_DRAIN)
+      const weir = async (...words: string[]) => {
+        const [pod] = await release.pods(selector)
+        const { status, stdout, stderr } = await release.weir(pod?.name ?? '', ...words, '--json')
+        expect(status, stderr).toBe(0)
+        return JSON.parse(stdout)
+      }
+      const use = (cost: number) => weir('check', ...CUSTOMER, `--cost=${cost}`)
+      await weir('limits', 'set', ...CUSTOMER, '--limits=5000/month', '--wait-all')
+      expect(await use(600)).toMatchObject({ limit: 5_000, remaining: 4_400 })
+      await backUpOnSchedule(release)
+
+      await release.loseNodes(workload, selector)
+      expect(await use(30)).toMatchObject({ limit: 1_000, remaining: 970 })
+      // As many backups as `keep` must not remove the last one of the lost cluster.
+      for (const job of ['first', 'second']) {
+        await release.kubectl('create', 'job', job, '--from=cronjob/weir-backup')
+        await release.completed(job)
+      }
+
+      const restore = example(PAGE, '', 'job/weir-restore')
+      for (const round of ['the first restore', 'a repeated restore']) {
+        await release.shell(lineOf(restore, 'kubectl create'))
+        // `kubectl logs` fails until the container has started.
+        await release.completed('weir-restore')
+        const output = await release.shell(lineOf(restore, 'kubectl logs'))
+        await release.shell(lineOf(restore, 'kubectl delete'))
+        expect(await use(0), `${round}: ${output}`).toMatchObject({
+          limit: 5_000,
+          remaining: 4_370,
+        })
+      }
+    },
+  )
+})
+
+describeBeforeRelease('the cluster key', LONG, () => {
+  test('changes by the steps of the manual: no check fails, counts stay, and an older backup fits', async (context) => {
+    const release = await Release.prepare(cluster, context)
+    const folder = mkdtempSync(join(cluster.folder, 'operator-'))
+    const shell = (lines: string) => release.shell(lines.replace(/\bPOD\b/g, 'weir-0'), folder)
+    const mountedKeys = async () => {
+      const { stdout } = await release.weir(
+        'weir-1',
+        'keyring',
+        'list',
+        '/run/secrets/weir/secret.key',
+      )
+      return stdout.match(/^\S+(?= +(primary|accepted))/gm)
+    }
+    const containers = () =>
+      release.kubectl('get', 'pods', '--selector=app=weir', '--output=jsonpath={..containerID}')
+    await release.upgrade(RULES, NO_DRAIN)
+    expect(await release.admitted('a')).toBe(100)
+    await shell(example(PAGE, '', 'weir backup -'))
+    const before = { keys: await mountedKeys(), containers: await containers() }
+    expect(before.keys).toHaveLength(1)
+
+    const check = checkOf(await release.url(), 'slow', 'load')
+    const replies = await underLoad(cluster.machines[0], check, async () => {
+      await shell(example(PAGE, 'sh', 'weir keyring'))
+      // Nodes cut off a peer that has only the old key after about 5 s.
+      await delay(10_000)
+    })
+    await context.annotate(`${failuresIn(replies).length} of ${replies.length} checks failed`)
+    expect(replies.length).toBeGreaterThan(200)
+    expect(failuresIn(replies)).toEqual([])
+    const answers = replies.map(({ body }) => JSON.parse(body))
+    expect(answers.filter(({ allowed }) => allowed)).toHaveLength(5)
+    expect(answers.filter(({ consistency }) => consistency === 'partitioned')).toEqual([])
+    const keys = await mountedKeys()
+    expect(keys).toHaveLength(1)
+    expect(keys).not.toEqual(before.keys)
+    expect(await containers()).toBe(before.containers)
+    expect(await release.admitted('a')).toBe(0)
+    expect(await release.admitted('b')).toBe(100)
+
+    // Only the operator's files survive, so the new nodes have never had the old key.
+    await run(release.command('helm', 'uninstall', 'weir'))
+    await expect.poll(() => release.pods(), SLOWLY).toEqual([])
+    await release.kubectl('delete', 'secrets,persistentvolumeclaims', '--all')
+    symlinkSync(join(repository, 'deploy'), join(folder, 'deploy'))
+    symlinkSync('counts.backup', join(folder, 'last.backup'))
+    writeFileSync(join(folder, 'weir.yaml'), `${RULES}replicas: 2`)
+    await shell(example(RECOVERY_PAGE, 'sh', 'helm upgrade'))
+    await shell(example(RECOVERY_PAGE, 'sh', 'kubectl exec'))
+    const [pod] = await release.pods()
+    expect(await release.admitted('a', pod?.url)).toBe(0)
+    expect(await release.admitted('b', pod?.url)).toBe(100)
   })
 })
 

@@ -108,6 +108,20 @@ export class Release {
     await this.kubectl('rollout', 'status', workload, '--timeout=240s')
   }
 
+  async completed(job: string): Promise<void> {
+    await this.kubectl('wait', '--for=condition=Complete', '--timeout=2m', `job/${job}`)
+  }
+
+  /** Ends all nodes, deletes their volumes, and starts as many new ones. */
+  async loseNodes(workload: string, selector: string): Promise<void> {
+    const { length } = await this.pods(selector)
+    await this.kubectl('scale', workload, '--replicas=0')
+    await expect.poll(() => this.pods(selector), SLOWLY).toEqual([])
+    await this.kubectl('delete', 'persistentvolumeclaims', `--selector=${selector}`)
+    await this.kubectl('scale', workload, `--replicas=${length}`)
+    await this.rolledOut(workload)
+  }
+
   /** Runs the command `weir` next to a node. */
   weir(pod: string, ...words: readonly string[]): Promise<Outcome> {
     return attempt(this.command('kubectl', 'exec', pod, '-c', 'weir', '--', 'weir', ...words))
@@ -163,13 +177,15 @@ export class Release {
 
   async #remove(hasFailed: boolean): Promise<void> {
     if (hasFailed) {
-      const logs = ['logs', '--selector=app=weir', '--prefix', '--tail=8']
+      const logs = ['app=weir', 'weir=weir', 'weir-backups'].map((selector) => {
+        return ['logs', `--selector=${selector}`, '--container=weir', '--prefix', '--tail=8']
+      })
       const warnings = ['events', '--types=Warning']
-      for (const words of [['get', 'pods', '--output=wide'], warnings, logs]) {
+      for (const words of [['get', 'pods', '--output=wide'], warnings, ...logs]) {
         console.error((await attempt(this.command('kubectl', ...words))).stdout)
       }
     }
-    await this.kubectl('delete', 'statefulsets,daemonsets,deployments', '--all')
+    await this.kubectl('delete', 'statefulsets,daemonsets,deployments,cronjobs,jobs', '--all')
     await this.kubectl('delete', 'pods', '--all', '--grace-period=1')
   }
 }
