@@ -317,7 +317,7 @@ describeBeforeRelease('backups', LONG, () => {
       for (const round of ['the first restore', 'a repeated restore']) {
         await release.shell(lineOf(restore, 'kubectl create'))
         // `kubectl logs` fails until the container has started.
-        await release.completed('weir-restore')
+        await release.shell(lineOf(restore, 'kubectl wait'))
         const output = await release.shell(lineOf(restore, 'kubectl logs'))
         await release.shell(lineOf(restore, 'kubectl delete'))
         expect(await use(0), `${round}: ${output}`).toMatchObject({
