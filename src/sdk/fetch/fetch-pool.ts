@@ -1,4 +1,4 @@
-import { CHECK_ID_HEADER } from '../../protocols/http/stream/protocol.ts'
+import { CHECK_ID_HEADER } from '../../protocols/http/check-id.ts'
 import { isObject } from '../client/answer.ts'
 import { afterPendingInput } from '../client/event-loop.ts'
 import { connectionFailure } from '../client/failure.ts'

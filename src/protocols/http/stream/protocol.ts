@@ -11,11 +11,6 @@ export const STREAM_PROTOCOL = 'weir-checks/1'
 /** In a check: the client can use a stream. In the response: so can the node. */
 export const STREAM_HEADER = 'weir-stream'
 
-/** In a check, its id. A node counts a check once, however often it gets the id. */
-export const CHECK_ID_HEADER = 'weir-check-id'
-/** In a response: the node asks for such ids, because the check has passed a proxy. */
-export const USE_IDS_HEADER = 'weir-use-ids'
-
 /** A line of the client is a list of these. `body` is that of one check of `POST /v1/check`. */
 export type StreamedCheck = readonly [
   id: number,

@@ -1,9 +1,6 @@
 import type { Socket } from 'node:net'
-import {
-  CHECK_ID_HEADER,
-  STREAM_HEADER,
-  STREAM_PROTOCOL,
-} from '../../../protocols/http/stream/protocol.ts'
+import { CHECK_ID_HEADER } from '../../../protocols/http/check-id.ts'
+import { STREAM_HEADER, STREAM_PROTOCOL } from '../../../protocols/http/stream/protocol.ts'
 import { QUIET_MS_MAX, Timeout } from '../event-loop.ts'
 import { PRIORITY_HEADER } from '../priority.ts'
 import type { Connector, Lifetime } from './connector.ts'

@@ -1,4 +1,4 @@
-import { USE_IDS_HEADER } from '../../../protocols/http/stream/protocol.ts'
+import { USE_IDS_HEADER } from '../../../protocols/http/check-id.ts'
 import { Timeout } from '../event-loop.ts'
 import { LimiterFailure } from '../failure.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'

@@ -19,7 +19,8 @@ import {
 import type { LimitUsage } from '../../../../rules/evaluation/usage.ts'
 import { PRIORITY_HEADER } from '../../../../rules/priority.ts'
 import { BATCH_CHECKS_MAX } from '../../../server/resource-limits.ts'
-import { CHECK_ID_HEADER, STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
+import { CHECK_ID_HEADER } from '../../check-id.ts'
+import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
 import { NoVerdictBody, optionalText, strictObject } from '../shared-schemas.ts'
 
 /**

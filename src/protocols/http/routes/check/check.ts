@@ -14,17 +14,13 @@ import type { Status } from '../../../../runtime/status/status.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
+import { CHECK_ID_HEADER, USE_IDS_HEADER } from '../../check-id.ts'
 import { validatorOf } from '../../client-validators.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
-import {
-  CHECK_ID_HEADER,
-  STREAM_HEADER,
-  STREAM_PROTOCOL,
-  USE_IDS_HEADER,
-} from '../../stream/protocol.ts'
+import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import {
