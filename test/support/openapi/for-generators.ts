@@ -99,6 +99,8 @@ const LIMITS = {
 function withAlternatives(value: object): Json {
   return rewrite(value as Json, (part) => {
     if (part.description === UNTYPED_LIMITS.description) return LIMITS
+    if ('lastLimits' in part)
+      return { ...part, lastLimits: { ...(part.lastLimits as Json), items: Limit } }
     return 'if' in part ? { oneOf: formsOf(part) } : part
   })
 }
@@ -146,7 +148,7 @@ function namedSchemas(paths: Description['paths']): Record<string, Json> {
     Limits: LIMITS,
     Limit,
     Decision: JointAnswerBody.properties.steps.items,
-    Explanation: AnswerBody.properties.explain,
+    Explanation: withAlternatives(AnswerBody.properties.explain),
     RejectedCheck: RejectionBody,
     ReserveRequest: request('/v1/reserve'),
     ...forms(request('/v1/reserve').oneOf, 'KeyReservation', 'JointReservation'),
