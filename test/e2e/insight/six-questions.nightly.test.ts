@@ -68,7 +68,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'how much has it used?',
     place: '#key-result',
-    onPage: /^Used 5 tokens in the last 24 hours/,
+    onPage: /^Stored for the last 24 hours, .*: 5 tokens used/,
     command: ['usage', ...KEY, '--since', '24h'],
     printed: /all +5 +[1-9]/,
   },
@@ -158,7 +158,7 @@ describe.each(mainCases(1, CLUSTERS))(
         await page.screenshot({ path, fullPage: true })
 
         await page.getByLabel('Time of events and usage').selectOption('last hour')
-        await page.getByText('Used 5 tokens in the last hour').waitFor()
+        await page.getByText(/Stored for the last hour, .*: 5 tokens used/).waitFor()
         expect(await page.locator('#usage-bars .refused').count()).toBe(1)
         expect(complaints).toEqual([])
         await page.close()
