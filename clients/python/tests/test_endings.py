@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
+from importlib.metadata import version
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -126,6 +127,10 @@ def test_wsgi(node: ScriptedNode, kind: str, mode: str, shape: str, event: str) 
 @pytest.mark.parametrize("event", ["end", "disconnect", "failed send", "cancel"])
 @pytest.mark.parametrize("kind", [one for one in KINDS if "asgi" in one])
 def test_asgi(node: ScriptedNode, kind: str, mode: str, shape: str, event: str) -> None:
+    is_anyio_thread = kind in ("asgi starlette", "asgi fastapi") and mode == "sync"
+    is_anyio_old = [int(part) for part in version("anyio").split(".")[:2]] < [4, 17]
+    if is_anyio_thread and is_anyio_old and event == "cancel" and not shape.startswith("stream"):
+        pytest.skip("Before 4.17, anyio does not wait for the thread of a cancelled task.")
     work = Work(node, shape, streams_async=mode == "async")
 
     async def serve(app: Any) -> None:
