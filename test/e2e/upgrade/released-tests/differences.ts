@@ -24,15 +24,6 @@ export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
       ],
     },
     {
-      kind: 'internal',
-      reason:
-        'They count the lines of a stream. A client also sends one to withdraw a check at its deadline.',
-      tests: [
-        'test/sdk/client/stream/streams.test.ts > a paused node gets only a part of many checks, so it cannot count them all later',
-        'test/sdk/client/stream/streams.test.ts > a late answer does not end a stream that still brings others',
-      ],
-    },
-    {
       kind: 'corrected',
       reason:
         'They expect that a preflight is judged by its response. An allowance per minute limits preflights instead.',
@@ -151,6 +142,8 @@ export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
 
 /** For a changed internal name that would keep other tests from running, a test that forbids new fields, or an unfaithful script. */
 export const REPAIRS: readonly Repair[] = [
+  // It counts the checks of a stream. A client also sends lines that withdraw checks at their deadline.
+  { file: 'test/support/http/check-streams.ts', find: '[\\d.*', replace: '[\\d+,[1-9].*' },
   // Unlike a real node, this script charges for checks with cost 0.
   {
     file: 'clients/python/tests/test_cors.py',
