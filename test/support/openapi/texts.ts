@@ -59,7 +59,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'post /api/v1/rate-limits': [
     'Status 202: no other member has confirmed the change yet. Limits for an IPv4 address also apply to its /32.',
-    'With If-Match, the limits must still have one of these versions; a weak tag never matches. With `If-None-Match: *`, no limits may exist. Otherwise the status is 412.',
+    'With If-Match, the limits must still have a version that the header lists; a weak tag never matches. With `If-None-Match: *`, no limits may exist. Otherwise the status is 412.',
   ],
   'get /api/v1/rate-limits/{id}': [
     'With If-None-Match, the status is 304 if the version is the same and there is no `problem`.',
