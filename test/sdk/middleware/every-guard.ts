@@ -49,7 +49,8 @@ export async function startGuarded(
     const { body = null } = more
     const headers = {
       ...more.headers,
-      ...(body && { 'content-length': `${body.length}` }),
+      // The real `fetch` adds the length itself, and would send it twice.
+      ...(body && call !== fetch && { 'content-length': `${body.length}` }),
       ...(key !== null && { 'x-key': key }),
       ...(origin && { origin: origin === 'same' ? url : origin }),
       ...(preflight && { 'access-control-request-method': 'POST' }),
