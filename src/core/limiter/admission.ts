@@ -5,6 +5,7 @@ import type { Limit } from './limit.ts'
 import { SELF } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
+import { liftShare } from './store/share-end.ts'
 
 /**
  * How much of the limit this node may enforce: the full limit, with or without a partition, or a
@@ -20,6 +21,8 @@ export type PartitionLimit =
        * Only this node admits from this share, so admissions of other nodes count at their cost.
        */
       readonly isExclusive?: true
+      /** The tokens of the key that this node has admitted in this partition. Default: 0. */
+      readonly admitted?: number
     }
 
 export const UNPARTITIONED: PartitionLimit = { type: 'unpartitioned' }
@@ -62,23 +65,25 @@ function decideRow(
   partitionLimit: PartitionLimit,
   nowMs: number,
 ): Decision {
-  prepareKey(store, row, partitionLimit, nowMs)
-  return decideByLevels(store, row, cost, partitionLimit, nowMs)
+  return decideByLevels(store, row, cost, prepareKey(store, row, partitionLimit, nowMs), nowMs)
 }
 
-/** This node decides the key from now on, within `partitionLimit`. */
+/** This node decides the key from now on, within `partitionLimit`. Returns that limit for this key. */
 export function prepareKey(
   store: KeyStore,
   row: number,
   partitionLimit: PartitionLimit,
   nowMs: number,
-): void {
+): PartitionLimit {
   decideFromNowOn(store, row, nowMs)
   if (partitionLimit.type === 'unpartitioned') store.clearPartitionMultiplier(row, nowMs)
+  else if (partitionLimit.type === 'full') liftShare(store, row, nowMs)
   else if (partitionLimit.type === 'share') {
     const { share, isExclusive } = partitionLimit
     store.setPartitionMultiplier(row, share.members / share.reached, isExclusive)
+    return { type: 'share', share, admitted: store.admittedInPartition(row) }
   }
+  return partitionLimit
 }
 
 /** The limits that a check must fit into, and their levels. */
@@ -113,12 +118,16 @@ export function currentDecision(store: KeyStore, row: number, nowMs: number): De
   return decideByLevels(store, row, 0, UNPARTITIONED, nowMs)
 }
 
-/** How much a check raises the level of one limit, in units. */
+/**
+ * How much a check raises the level of one limit, in whole units. With a share, the sum of all charges
+ * is rounded up, not each of them: with two thirds of a window, checks cost 2, 1, 2, 1 and so on.
+ */
 function chargedUnits(limit: Limit, cost: number, partitionLimit: PartitionLimit): number {
   const units = cost * limit.tokenUnits
   if (partitionLimit.type !== 'share') return units
   const { reached, members } = partitionLimit.share
-  return Math.ceil((units * members) / reached)
+  const before = (partitionLimit.admitted ?? 0) * limit.tokenUnits
+  return Math.ceil(((before + units) * members) / reached) - Math.ceil((before * members) / reached)
 }
 
 /** The room that a check needs: its charge, but never more than the capacity of an empty bucket. */
@@ -239,7 +248,7 @@ function admit(
       delayMs = Math.max(delayMs, store.timeToFreeMs(row, index, before, nowMs))
     }
     if (cost > 0) store.setLevel(row, index, level, nowMs)
-    const left = remainingTokens(limit, level, partitionLimit)
+    const left = Math.max(0, remainingTokens(limit, before, partitionLimit) - cost)
     if (left >= remaining) continue
     tightest = index
     remaining = left
@@ -249,10 +258,13 @@ function admit(
 }
 
 function remainingTokens(limit: Limit, level: number, partitionLimit: PartitionLimit): number {
-  return Math.max(
-    0,
-    Math.floor((limit.capacityUnits - level) / chargedUnits(limit, 1, partitionLimit)),
-  )
+  const { capacityUnits, tokenUnits } = limit
+  const room = capacityUnits - level
+  if (partitionLimit.type !== 'share') return Math.max(0, Math.floor(room / tokenUnits))
+  const { reached, members } = partitionLimit.share
+  const tokens = Math.max(0, Math.floor((room * reached) / (members * tokenUnits)))
+  // Earlier checks were rounded up, which may have paid for a part of the next token.
+  return chargedUnits(limit, tokens + 1, partitionLimit) <= room ? tokens + 1 : tokens
 }
 
 export function unusedKeyDecision(

@@ -1,12 +1,15 @@
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
-import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
+import type { Algorithm, Calendar, LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import {
   applyRemoteAdmissions,
   levelsBeforeMerge,
 } from '../../../src/core/limiter/sync/bucket-correction.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
+import { calendarNamed } from '../../../src/rules/values/calendar.ts'
 import {
+  adjust,
   check,
   limiterOf,
   NOW_MS,
@@ -15,7 +18,15 @@ import {
   takeAll,
   twoLimiters,
 } from '../../support/core/limiters.ts'
-import { ALIGNED, limitBy, policyOf, ruleOf, SLIDING } from '../../support/core/policies.ts'
+import {
+  ALIGNED,
+  CONCURRENCY,
+  FIRST_HIT,
+  limitBy,
+  policyOf,
+  ruleOf,
+  SLIDING,
+} from '../../support/core/policies.ts'
 
 // One side of a partition admits its share of the limit and no more, whatever the burst and the
 // cost.
@@ -51,6 +62,68 @@ describe('three sides with one node each, under constant demand for a minute', (
       expect(admitted).toBeGreaterThan(0.9 * count * seconds - 3 * cost)
     },
   )
+})
+
+function shareOf(reached: number, members: number): PartitionLimit {
+  return { type: 'share', share: { reached, members } }
+}
+
+test('11 of 12 nodes admit their share of a bucket that refills one token in each millisecond', () => {
+  const state = createRuleState(1_000, 1_000)
+  const key = state.hash('key')
+  let admitted = 0
+  for (let ms = 0; ms <= 5_000; ms++) {
+    while (state.decide(key, 1, NOW_MS + ms, shareOf(11, 12)).type === 'allowed') admitted += 1
+  }
+  expect(admitted).toBe(5_500)
+})
+
+const WINDOWS: Readonly<Record<string, Algorithm>> = {
+  'an aligned window': ALIGNED,
+  'a window from the first hit': FIRST_HIT,
+  'a sliding window': SLIDING,
+  'a limit of permits': CONCURRENCY,
+  'a quota with billing days': {
+    type: 'calendar-window',
+    calendar: calendarNamed('billing-month UTC') as Calendar,
+  },
+}
+
+describe.each(Object.entries(WINDOWS))('%s', (_, algorithm) => {
+  const sideOf = (count: number) => limiterOf([ruleOf(limitBy(algorithm, count, 31 * 86_400_000))])
+
+  test('gives a side its share of the tokens that are left, and counts them down', () => {
+    const nodes = fc.integer({ min: 1, max: 23 })
+    fc.assert(
+      fc.property(nodes, nodes, fc.nat(60), (reached, others, used) => {
+        const state = stateOf(sideOf(60))
+        const key = state.hash('key')
+        const take = (cost: number) =>
+          state.decide(key, cost, NOW_MS, shareOf(reached, reached + others))
+        state.decide(key, used, NOW_MS)
+        let remaining = Math.floor(((60 - used) * reached) / (reached + others))
+        expect(take(0).remaining).toBe(remaining)
+        while (remaining-- > 0) expect(take(1)).toMatchObject({ type: 'allowed', remaining })
+        expect(take(1)).toMatchObject({ type: 'refused', remaining: 0 })
+      }),
+      { numRuns: 30 },
+    )
+  })
+
+  test('admits the rest when the side gets the whole limit', () => {
+    const side = sideOf(100)
+    expect(takeAll(side, shareOf(1, 2))).toBe(50)
+    expect(takeAll(side, { type: 'full' })).toBe(50)
+    expect(takeAll(side)).toBe(0)
+  })
+
+  test('has no token left after a drain', () => {
+    const side = sideOf(11)
+    const state = stateOf(side)
+    state.decide(state.hash('key'), 1, NOW_MS, shareOf(2, 3))
+    state.adjust('drain', state.hash('key'), 10, NOW_MS)
+    expect(takeAll(side, shareOf(2, 3))).toBe(0)
+  })
 })
 
 describe('a partition multiplier', () => {
@@ -89,6 +162,21 @@ describe('a partition multiplier', () => {
     }
     sendCounts(other, first)
     expect(takeAll(first, THIRD)).toBe(33 - 1 - 10)
+  })
+
+  test('of a bucket stays when the side gets the whole limit', () => {
+    const side = limiterOf([ruleOf(hour)])
+    expect(takeAll(side, shareOf(1, 2))).toBe(50)
+    expect(takeAll(side, { type: 'full' })).toBe(0)
+  })
+
+  test('does not apply to penalties after the side has got the whole limit', () => {
+    const side = limiterOf([ruleOf(hour)])
+    const state = stateOf(side)
+    state.decide(state.hash('key'), 10, NOW_MS, shareOf(1, 2))
+    state.decide(state.hash('key'), 1, NOW_MS, { type: 'full' })
+    adjust(side, 'penalise', 30, NOW_MS)
+    expect(takeAll(side, { type: 'full' })).toBe(100 - 2 * 10 - 1 - 30)
   })
 
   test('is the reported reason if the full limit would allow the check', () => {

@@ -20,7 +20,8 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
   let longest = { forMs: 0, tokens: 0 }
   for (const [index, limit] of store.limits.entries()) {
     const level = store.level(key, index, nowMs)
-    const unitsPerToken = Math.ceil(limit.tokenUnits * weight)
+    // The least that a check can be charged.
+    const unitsPerToken = Math.floor(limit.tokenUnits * weight)
     // A history has no capacity of its own. It is listed after the other limits, and records what
     // the longest one has taken: a short limit may lack use that the long ones have counted.
     const tokens = isHistory(limit)

@@ -110,7 +110,7 @@ export function lowerLevel(
 ): void {
   if (isHistory(limit)) return
   const units = cost * limit.tokenUnits
-  const weight = store.partitionMultiplier(row)
+  const weight = store.chargedMultiplier(row)
   const left = Math.min(countedLevel(limit, store, row, index, nowMs), level - units)
   store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
   if (!isOverfilledBucket) return

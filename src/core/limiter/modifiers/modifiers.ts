@@ -67,7 +67,7 @@ export function decideWithModifiers(
     partitionLimit.type === 'unpartitioned' && store.table.hasFlag(row, PARTITION_MULTIPLIED)
   const isFromCounts = !wasDeciding || leavesPartition
   const weight = leavesPartition ? 1 : store.partitionMultiplier(row)
-  prepareKey(store, row, partitionLimit, nowMs)
+  const limitOfKey = prepareKey(store, row, partitionLimit, nowMs)
   const isNew = lowered?.prepare(row, isFromCounts, weight, nowMs) ?? false
   const buckets = { store, row, meters: lowered ?? store }
   if (record !== undefined) {
@@ -78,10 +78,10 @@ export function decideWithModifiers(
       nowMs,
     )
   }
-  const decide = (tokens: number) => decideByLevels(meters, row, tokens, partitionLimit, nowMs)
+  const decide = (tokens: number) => decideByLevels(meters, row, tokens, limitOfKey, nowMs)
   const { maxWaitMs, isUnsure } = modifiers
   if (maxWaitMs === undefined || cost === 0) return forWritten(decide(cost))
-  const fits = () => hasRoom(meters.limits, meters.levels(row, nowMs), cost, partitionLimit)
+  const fits = () => hasRoom(meters.limits, meters.levels(row, nowMs), cost, limitOfKey)
   const decision = state.isShaping ? decideInTurn(decide, fits, cost, maxWaitMs) : decide(cost)
   if (decision.type === 'allowed') return forWritten(decision)
   const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)

@@ -1,6 +1,7 @@
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { KeyStore } from './key-store.ts'
 import { DIRTY, HEAD, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import { endUnusedShare } from './share-end.ts'
 
 /**
  * Checks the next `rowsMax` rows and removes expired data: expired counts, and keys whose buckets
@@ -21,7 +22,7 @@ export function removeExpired(
   for (let step = 0; step < rows; step++) {
     const key = store.nextRow()
     if (reachesAll && table.hasFlag(key, PARTITION_MULTIPLIED))
-      store.ofKey(key).endUnusedShare(key, nowMs)
+      endUnusedShare(store.ofKey(key), key, nowMs)
     if (!table.hasFlag(key, HEAD) || table.hasFlag(key, DIRTY)) continue
     removeExpiredActors(store, key, oldest, nowMs)
     const hasCounts = table.next(key) !== NO_ROW || hasLiveCounts(store, key, oldest)

@@ -29,6 +29,8 @@ export interface KeyShare {
   readonly weight: number
   /** Only the checks of this node have the weight: see `PartitionLimit`. */
   readonly isExclusive: boolean
+  /** This side has the whole limit by now, so only earlier tokens have the weight. */
+  readonly isLifted?: true
   /** No check has had the share since this time, at which all members were reachable. */
   readonly unusedSinceMs?: number
 }
@@ -54,6 +56,8 @@ export class KeyMemory {
   readonly eviction = new Eviction()
   /** The share of the limit that each key has during a partition. */
   readonly partitionShares = new Map<number, KeyShare>()
+  /** The tokens that this node has admitted for each of these keys since it got its share. */
+  readonly admittedInPartition = new Map<number, number>()
   readonly overfilledKeys: OverfilledKeys
   /** Present while an adaptation lowers the limits. */
   loweredLevels: LoweredLevels | undefined
@@ -114,6 +118,10 @@ export class KeyMemory {
     let burst = Number.POSITIVE_INFINITY
     for (const { policy } of limits) burst = Math.min(burst, policy.burst)
     return burst * this.#earlyFlushBurstShare
+  }
+
+  removePartitionShare(key: number): void {
+    if (this.partitionShares.delete(key)) this.admittedInPartition.delete(key)
   }
 
   /** All keys usually have the same share, so one object serves them. */

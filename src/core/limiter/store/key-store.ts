@@ -403,14 +403,27 @@ export class KeyStore implements Buckets {
     this.#memory.setPartitionShare(key, weight, isExclusive)
   }
 
+  updatePartitionShare(key: number, share: KeyShare): void {
+    this.#memory.partitionShares.set(key, share)
+  }
+
   partitionShare(key: number): KeyShare | undefined {
     return this.#memory.partitionShares.get(key)
   }
 
   /** The current weight of a token of this key, unless a check of this node takes it. */
   partitionMultiplier(key: number): number {
+    return this.partitionShare(key)?.isLifted ? 1 : this.chargedMultiplier(key)
+  }
+
+  /** The weight with which the tokens in use may have been charged, also under a lifted share. */
+  chargedMultiplier(key: number): number {
     const share = this.partitionShare(key)
     return share === undefined || share.isExclusive ? 1 : share.weight
+  }
+
+  admittedInPartition(key: number): number {
+    return this.#memory.admittedInPartition.get(key) ?? 0
   }
 
   /** The partition has ended: removes the extra charges, so that only the counts remain. */
@@ -418,23 +431,10 @@ export class KeyStore implements Buckets {
     if (this.table.hasFlag(key, PARTITION_MULTIPLIED)) this.#removePartitionMultiplier(key, nowMs)
   }
 
-  /**
-   * Call it while all members are reachable. A former fallback gets no check that ends its share. It
-   * would go on charging all use of the owner extra, and refuse too early when it decides again.
-   */
-  endUnusedShare(key: number, nowMs: number): void {
-    const share = this.partitionShare(key)
-    if (share === undefined || share.isExclusive) return
-    if (share.unusedSinceMs === undefined)
-      this.#memory.partitionShares.set(key, { ...share, unusedSinceMs: nowMs })
-    else if (nowMs >= share.unusedSinceMs + SHARE_KEPT_MS)
-      this.#removePartitionMultiplier(key, nowMs)
-  }
-
   #removePartitionMultiplier(key: number, nowMs: number): void {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
-    this.#memory.loweredLevels?.endShare(key, this.limits, this.partitionMultiplier(key))
-    this.#memory.partitionShares.delete(key)
+    this.#memory.loweredLevels?.endShare(key, this.limits, this.chargedMultiplier(key))
+    this.#memory.removePartitionShare(key)
     for (let index = 0; index < this.limits.length; index++) {
       const counted = this.#countedLevel(key, index, nowMs)
       this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
@@ -465,6 +465,8 @@ export class KeyStore implements Buckets {
    * replicas do not learn of it.)
    */
   recordAdmission(key: number, cost: number, nowMs: number): void {
+    if (this.table.hasFlag(key, PARTITION_MULTIPLIED))
+      this.#memory.admittedInPartition.set(key, this.admittedInPartition(key) + cost)
     const row = this.ensureActorRow(key, SELF, nowMs)
     if (row === NO_ROW) return
     for (let index = 0; index < this.limits.length; index++) {
@@ -513,7 +515,7 @@ export class KeyStore implements Buckets {
 
   /** Removes a key with all its data. */
   removeKey(key: number, nowMs: number): void {
-    this.#memory.partitionShares.delete(key)
+    this.#memory.removePartitionShare(key)
     this.#forgetDecisions(key)
     this.acknowledgements.removeKey(key)
     while (this.table.next(key) !== NO_ROW) this.removeNextRow(key, nowMs)
@@ -581,9 +583,6 @@ export class KeyStore implements Buckets {
     return key * this.#rowDoubles + BUCKETS_OFFSET + index * BUCKET_DOUBLES
   }
 }
-
-/** By then, gossip has brought the counts of all nodes that have decided the key. */
-const SHARE_KEPT_MS = 2_000
 
 const NO_ROWS: KeyRows = { debits: [], credits: [] }
 const NO_TABLES: readonly KeyStore[] = []

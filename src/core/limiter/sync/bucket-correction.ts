@@ -117,7 +117,7 @@ export function applyRemoteCredits(
   nowMs: number,
 ): void {
   const limit = store.limits[index] as Limit
-  const weight = store.partitionMultiplier(key)
+  const weight = store.chargedMultiplier(key)
   const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(key, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
   store.loweredLevels?.add(key, index, store.limits, -units / limit.tokenUnits, nowMs)
