@@ -8,7 +8,6 @@ export const RLS_DEVIATIONS: ReadonlyMap<string, string> = new Map([
   ['wild-04', 'it matches at every place of a value, as in newer versions'],
   ['hits-05', RETURNED],
   ['budget-09', RETURNED],
-  ['conf-08', 'the count of the first unit starts again at 0'],
   ['hits-06', 'it changes no count'],
   ['conf-01', 'a node does not start with it, and says what is wrong'],
   ['conf-05', 'the limit is an error'],
