@@ -1,4 +1,5 @@
 import type { ScanCursor } from '../replicated-state.ts'
+import { COPIES_REPAIR_MS } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
 import { type PushDependencies, pushNextBatch } from './push.ts'
 
@@ -11,6 +12,11 @@ export class DisplacedKeys {
   /** The change of the ring for which the counts are being sent, or were sent. */
   #changedMs = 0
   #cursor: ScanCursor | undefined
+  /**
+   * The rings before recent returns. Members can return in waves: the first takes a key's ownership from
+   * this node, and the second displaces it as a replica before it has compared its counts.
+   */
+  readonly #earlierRings: { readonly placement: Placement; readonly untilMs: number }[] = []
 
   constructor(dependencies: PushDependencies) {
     this.#dependencies = dependencies
@@ -19,21 +25,31 @@ export class DisplacedKeys {
   tick(nowMs: number): void {
     const { membership } = this.#dependencies
     const { ring, gossipIntervalMs } = membership
-    if (ring.beforeReturns === undefined || nowMs - ring.changedMs < gossipIntervalMs) return
+    if (ring.beforeReturns === undefined) {
+      while (nowMs >= (this.#earlierRings[0]?.untilMs ?? Number.POSITIVE_INFINITY))
+        this.#earlierRings.shift()
+      return
+    }
+    if (nowMs - ring.changedMs < gossipIntervalMs) return
     if (!membership.otherActiveMembers().every((id) => membership.isLinked(id))) return
     if (ring.changedMs !== this.#changedMs)
       this.#cursor = membership.mode.isPartial ? { rule: 0, row: 0 } : undefined
     this.#changedMs = ring.changedMs
     if (this.#cursor !== undefined) this.#sendNext(ring.beforeReturns, this.#cursor, nowMs)
-    else if (membership.unreachable(nowMs).size === 0) ring.beforeReturns = undefined
+    else if (membership.unreachable(nowMs).size === 0) {
+      this.#earlierRings.push({ placement: ring.beforeReturns, untilMs: nowMs + COPIES_REPAIR_MS })
+      ring.beforeReturns = undefined
+    }
   }
 
   #sendNext(former: Placement, cursor: ScanCursor, nowMs: number): void {
     const { membership, replicaSets, isCongested = () => false } = this.#dependencies
     if (membership.otherActiveMembers().some(isCongested)) return
     const { id } = membership.self
+    const rings = [former, ...this.#earlierRings.map(({ placement }) => placement)]
     const recipientsOf = (hashHi: number) => {
-      const replicas = former.owner(hashHi) === id ? replicaSets.replicas(hashHi) : []
+      const wasOwner = rings.some((ring) => ring.owner(hashHi) === id)
+      const replicas = wasOwner ? replicaSets.replicas(hashHi) : []
       return replicas.includes(id) ? [] : replicas
     }
     this.#cursor = pushNextBatch(this.#dependencies, recipientsOf, cursor, nowMs)

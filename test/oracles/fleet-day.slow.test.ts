@@ -15,3 +15,9 @@ test('a pod that joins 7 others just after a deployment fetches the keys of leav
   expect(steps.slice(-2)).toEqual(['deploy to 7', 'in to 2'])
   expect(violations).toEqual([])
 }, 120_000)
+
+test('the counts of pods that were replaced in a split last if the other side returns in two waves', () => {
+  const { steps, violations } = playDay(739_813_821, 20)
+  expect(steps.join('; ')).toContain('deploy to 12; blue-green to 10; heal')
+  expect(violations).toEqual([])
+}, 240_000)
