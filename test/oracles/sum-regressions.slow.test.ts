@@ -1,5 +1,6 @@
 import { test } from 'vitest'
 import { runOracle, TIMEOUT_MS } from './run-oracle.ts'
+import type { Sequence } from './sum/sequence.ts'
 import { sumModel } from './sum/sum-model.ts'
 
 // These seeds have shown defects that few sequences reach.
@@ -15,6 +16,36 @@ test.each([
   async (_, seeds) => {
     for (const firstSeed of seeds)
       await runOracle('sum', sumModel({ mistakes: [false] }), { firstSeed, sequences: 1 })
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'an override finds the use in a tier just after the rule has returned',
+  async () => {
+    const check = { action: 'check', key: 'b205', tier: 'pro', node: 0 } as const
+    const change = { action: 'change', arrival: 'at-once', node: 0, traffic: [] } as const
+    const sequence: Sequence = {
+      nodes: 1,
+      algorithm: 'fixed-window',
+      isLocal: false,
+      mayExceed: false,
+      hasBillingDay: false,
+      tiers: 'none',
+      limits: { free: 60, pro: 100 },
+      steps: [
+        { ...change, edit: { tiers: 'apart' } },
+        { ...check, cost: 18 },
+        { ...change, edit: { key: 'b205', limit: 120 } },
+        { action: 'mistake', arrivals: ['disk', 'replace', 'node-by-node'] },
+        { ...check, cost: 0 },
+      ],
+    }
+    await runOracle(
+      'sum',
+      { ...sumModel(), draw: () => sequence },
+      { firstSeed: 1_032_316_788, sequences: 1 },
+    )
   },
   TIMEOUT_MS,
 )

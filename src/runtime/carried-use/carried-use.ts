@@ -1,7 +1,12 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { CheckRequest, HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
-import { hasCounts, type KeyInCounter, lacksUse } from '../../core/limiter/tables/raise-use.ts'
+import {
+  hasCounts,
+  type KeyInCounter,
+  keyIn,
+  lacksUse,
+} from '../../core/limiter/tables/raise-use.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import { canHaveOtherLimits, regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { OwnLimits, RuleBook } from '../../rules/book/rule-book.ts'
@@ -252,7 +257,7 @@ export class CarriedUse {
       if (typeof key !== 'string' || (isBesideTiers && !withThoseBesideTiers)) continue
       const isAsked = withPeers && isAtPeers
       if (!(isAsked || hasKeys(counter))) continue
-      const source = { counter, hash: counter.hash(key), isCarriedOnce }
+      const source = { ...keyIn(counter, counter.hash(key), this.#host.timeMs()), isCarriedOnce }
       if (isAsked || hasCounts(source)) sources.push(source)
     }
     return sources
@@ -302,7 +307,9 @@ export class CarriedUse {
   #keyOf({ rule, key, limits }: Target): KeyInCounter | undefined {
     const { limiter } = this.#host.core
     const counter = limits === undefined ? limiter.rule(rule) : limiter.ruleWithLimits(rule, limits)
-    return counter && typeof key === 'string' ? { counter, hash: counter.hash(key) } : undefined
+    return counter && typeof key === 'string'
+      ? keyIn(counter, counter.hash(key), this.#host.timeMs())
+      : undefined
   }
 
   #withLimits({ counter, hash }: KeyInCounter, limits: readonly LimitPolicy[]): KeyInCounter {

@@ -130,6 +130,6 @@ export function countersOf(limiter: Limiter): RuleState[] {
   return limiter.rules.filter(({ rule }) => !rule.isInternal)
 }
 
-export function hasKeys({ store }: RuleState): boolean {
-  return store.ruleTables.some(({ table }) => table.keyCount > 0)
+export function hasKeys({ store, tables }: RuleState): boolean {
+  return tables?.isCopying || store.ruleTables.some(({ table }) => table.keyCount > 0)
 }

@@ -2,7 +2,7 @@ import { encodeCountsFrame, mergeSnapshotFrame } from '../../../cluster/wire/sna
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
 import { ruleOfLimitsName } from '../../core/limiter/tables/limits-name.ts'
-import { type KeyInCounter, raiseUse, rowsOf } from '../../core/limiter/tables/raise-use.ts'
+import { type KeyInCounter, keyIn, raiseUse, rowsOf } from '../../core/limiter/tables/raise-use.ts'
 import type { Node } from '../../core/node/node.ts'
 import { type ClusterQueries, defineQuery } from '../cluster/cluster-queries.ts'
 import { isText, isUint32, listOf, orNull, withFields } from '../cluster/node-reports.ts'
@@ -129,7 +129,7 @@ export class KeyOwners {
     return keys.flatMap(({ counter: name, hi, lo }) => {
       const { limiter } = this.#host.core
       const counter = limiter.rule(name)
-      return counter === undefined ? [] : [{ counter, hash: { hi, lo } }]
+      return counter === undefined ? [] : [keyIn(counter, { hi, lo }, this.#host.timeMs())]
     })
   }
 

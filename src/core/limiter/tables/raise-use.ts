@@ -28,6 +28,12 @@ export interface KeyInCounter {
   readonly hash: KeyHash
 }
 
+/** A key whose counts can all be read, even if the limits of its counter have just changed. */
+export function keyIn(counter: RuleState, hash: KeyHash, nowMs: number): KeyInCounter {
+  counter.tables?.completeCopy(hash, nowMs)
+  return { counter, hash }
+}
+
 /** The rows of the key in all tables of its counter. */
 export function rowsOf({ counter: { store, tables }, hash }: KeyInCounter): readonly TableRow[] {
   const row = store.table.find(hash.hi, hash.lo)

@@ -60,6 +60,10 @@ export interface KeyTables {
   storeOf(key: KeyHash): KeyStore | undefined
   /** The key in all tables except that of `store`. */
   otherRows(store: KeyStore, key: KeyHash): readonly TableRow[]
+  /** Whether keys still wait in a replaced table, where `otherRows` does not see them. */
+  readonly isCopying: boolean
+  /** Moves the key out of such tables. */
+  completeCopy(key: KeyHash, nowMs: number): void
 }
 
 /**

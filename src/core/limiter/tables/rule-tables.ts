@@ -305,10 +305,18 @@ export class RuleTables implements KeyTables {
     return policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
   }
 
+  get isCopying(): boolean {
+    return this.#copied.size > 0
+  }
+
+  completeCopy(key: KeyHash, nowMs: number): void {
+    if (this.isCopying) this.#copied.copyKey(key, nowMs)
+  }
+
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
     const present = this.presentStore(store, key) ?? this.#findVariant(store, key)
     if (present !== undefined) return present
-    if (this.#copied.size > 0) this.#copied.copyKey(key, nowMs)
+    this.completeCopy(key, nowMs)
     const target = this.#withHistory(store, this.otherRows(store, key), nowMs)
     const row = target.table.find(key.hi, key.lo)
     reorderKey(target, row, target.roles, nowMs)
