@@ -144,7 +144,7 @@ export class Driver implements LimiterBackend {
     await this.#waitUntil(() => replica.pending + keyQueues.size === 0, LAST_CHECKS_MS_MAX)
     await this.#waitUntil(() => this.core.overshoot.sync.isReported, LAST_REPORTS_MS_MAX)
     handOver.includeLateCounts(this.timeMs())
-    await this.#waitUntil(() => handOver.isComplete, handOver.remainingMs(this.timeMs()))
+    await this.#waitUntil(() => replica.mayEnd, handOver.remainingMs(this.timeMs()))
     return handOver.isConfirmed && this.core.overshoot.sync.isReported
   }
 

@@ -11,3 +11,9 @@ test.each([103, 116, 121])(
   },
   600_000,
 )
+
+test('a check counts once if a pod relays it at the end of its hand-over', () => {
+  const { steps, violations } = playOvershoot(532_316_783, 60)
+  expect(steps[0]).toBe('deploy 13 at a time')
+  expect(violations).toEqual([])
+}, 600_000)

@@ -167,9 +167,8 @@ export class Fleet {
     for (const id of pods) this.world.leave(id, HAND_OVER_MS_MAX)
     this.#runUntil(HAND_OVER_MS_MAX, () => {
       for (const [id, { isAlive, isPaused, node }] of hosts) {
-        const { membership, handOver } = node.replica
-        const isDone =
-          membership.self.state === 'left' && handOver.isComplete && node.overshoot.sync.isReported
+        const { membership, mayEnd } = node.replica
+        const isDone = membership.self.state === 'left' && mayEnd && node.overshoot.sync.isReported
         if (isAlive && !isPaused && isDone) this.world.kill(id)
       }
       return hosts.every(([, { isAlive }]) => !isAlive)
