@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 
 const run = promisify(execFile)
 /** The mounts are for the program only, and end with it. */
-const CHROOT = `unset NODE_EXTRA_CA_CERTS
+const CHROOT = `unset NODE_EXTRA_CA_CERTS TMPDIR
 mount -t proc proc "$0/proc" && mount --bind /dev "$0/dev" && exec chroot "$0" "$@"`
 
 /** Why there can be no such root here; undefined if there can. */
