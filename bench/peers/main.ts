@@ -38,7 +38,7 @@ const COMPARISON_NAMES = COMPARISONS.map(({ name }) => name)
 
 /** Stands for all of `COMPETITORS`: in `--only`, and at the place of their table. */
 const LIMITERS = 'limiters'
-const PICTURE = 'docs/images/peers.svg'
+const PICTURE = 'bench/peers/peers.svg'
 
 const USAGE = `npm run bench:peers -- [--only <limiter>]... [--quick] [--json] [--floor] [--write]
 
