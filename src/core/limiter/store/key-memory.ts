@@ -56,7 +56,7 @@ export class KeyMemory {
   readonly eviction = new Eviction()
   /** The share of the limit that each key has during a partition. */
   readonly partitionShares = new Map<number, KeyShare>()
-  /** The tokens that this node has admitted for each of these keys since it got its share. */
+  /** For each key with a share: how many tokens this node has admitted during the partition. */
   readonly admittedInPartition = new Map<number, number>()
   readonly overfilledKeys: OverfilledKeys
   /** Present while an adaptation lowers the limits. */
