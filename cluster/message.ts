@@ -219,7 +219,7 @@ export function isUndecided(verdict: string): verdict is 'unknown_rule' | 'moved
 
 /**
  * Tokens that the deciding node has already counted as admitted, so that the requesting node can
- * grant them by itself. The validity starts when the lease was requested. Tokens that are not used
+ * issue them by itself. The validity starts when the lease was requested. Tokens that are not used
  * by then are lost.
  */
 export interface Lease {
@@ -237,7 +237,7 @@ export interface ForwardedDecision {
   readonly resetMs: number
   /** For an admission by limits that shape traffic: how long to wait. */
   readonly delayMs: number
-  /** A lease that was granted together with the decision. */
+  /** A lease that was issued together with the decision. */
   readonly lease?: Lease | undefined
   /** Of each limit after the decision, if the check has asked for it. */
   readonly usage?: readonly UsedLimit[] | undefined

@@ -465,7 +465,7 @@ export const ALLOTMENT_IDLE_MS = 30_000
 /** The owner assumes that the report of a holder is at most this old when it arrives. */
 export const ALLOTMENT_TRANSIT_MS = 500
 /**
- * Maximum number of allotments that a node holds, and of keys for which it grants any. The owners
+ * Maximum number of allotments that a node holds, and of keys for which it issues any. The owners
  * of all further keys decide them alone.
  */
 export const ALLOTMENTS_MAX = 32_768

@@ -3,13 +3,13 @@ import type { NodeId } from '../../crdt/node-id.ts'
 
 /**
  * An allotment is a share of the rates and bursts of one key, valid for a few seconds. The owner of
- * the key grants it to a holder: the node that decides for another region, or an Envoy. The holder
+ * the key issues it to a holder: the node that decides for another region, or an Envoy. The holder
  * then admits checks without asking the owner. For example, with 30 % of `1000/s` it admits up to
  * 300 checks a second. See `src/core/node/allotments/`.
  */
 export type AllotmentMessage =
   | AllotmentRequestMessage
-  | AllotmentGrantMessage
+  | AllotmentUpdateMessage
   | AllotmentTransferMessage
 
 /** Shares and demands are millionths of the limits. */
@@ -21,7 +21,7 @@ export const MILLITOKENS_PER_TOKEN = 1_000
 /** The level of a slow limit needs more digits: at 1000 a day, a thousandth of a token is 86 ms. */
 export const MICROTOKENS_PER_TOKEN = 1_000_000
 
-/** `AllotmentGrant.limitsId` if the owner does not divide the key under the limits of the report. */
+/** `AllotmentUpdate.limitsId` if the owner does not divide the key under the limits of the report. */
 export const OTHER_LIMITS = 0
 
 /** `AllotmentReport.proxy` of an allotment that the sender holds for its region. */
@@ -49,16 +49,17 @@ export interface AllotmentRequestMessage {
   readonly reports: readonly AllotmentReport[]
 }
 
-export interface AllotmentGrant {
+/** The owner's answer to a report: what the holder has from now on. */
+export interface AllotmentUpdate {
   readonly share: number
   /**
    * The share that the holder should have. `share` is lower until other holders have returned the
    * difference.
    */
   readonly target: number
-  /** How long the grant is valid, from the time at which the holder sent its request. */
+  /** How long the update is valid, from the time at which the holder sent its request. */
   readonly forMs: number
-  /** For each limit, the tokens that the holder gets with this grant. */
+  /** For each limit, the tokens that the holder gets with this update. */
   readonly added: readonly number[]
   /** For each limit, the tokens that the whole key has left, according to its counts. */
   readonly left: readonly number[]
@@ -73,14 +74,14 @@ export interface AllotmentGrant {
    * the owner has only a share of the limits.
    */
   readonly used?: readonly number[] | undefined
-  /** For an Envoy whose node has other limits than the owner: those that the grant applies to. */
-  readonly limits?: readonly GrantedLimit[] | undefined
+  /** For an Envoy whose node has other limits than the owner: those that the update applies to. */
+  readonly limits?: readonly IssuedLimit[] | undefined
   /** For an Envoy. Absent if the key has had none, and owes nothing. */
   readonly adjustments?: KeyAdjustments | undefined
 }
 
 /** A limit as a token bucket. */
-export interface GrantedLimit {
+export interface IssuedLimit {
   readonly rate: { readonly count: number; readonly periodMs: number }
   readonly burst: number
 }
@@ -102,14 +103,15 @@ export interface AllotmentRecall extends Pick<KeyRef, 'hashHi' | 'hashLo'> {
 }
 
 /**
- * One grant for each report of the request, in the same order. A grant is undefined if the sender
+ * One update for each report of the request, in the same order. An update is undefined if the sender
  * does not own the key.
  */
-export interface AllotmentGrantMessage {
+export interface AllotmentUpdateMessage {
+  /** The released name of this kind. It is unrelated to the grants that raise a quota. */
   readonly type: 'allotment-grant'
   readonly id: number
-  readonly grants: readonly (AllotmentGrant | undefined)[]
-  /** A message with recalls answers no request, and has no grants. */
+  readonly updates: readonly (AllotmentUpdate | undefined)[]
+  /** A message with recalls answers no request, and has no updates. */
   readonly recalls?: readonly AllotmentRecall[] | undefined
 }
 
@@ -124,7 +126,7 @@ export interface AllotmentTransferMessage {
   readonly allotments: readonly TransferredAllotment[]
 }
 
-/** What the cluster needs of the component that grants and holds allotments. */
+/** What the cluster needs of the component that issues and holds allotments. */
 export interface AllotmentHandler {
   /** The counts of a request are already merged. */
   receive(from: NodeId, message: AllotmentMessage, nowMs: number): void

@@ -1,11 +1,11 @@
 import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
-  type AllotmentGrant,
   type AllotmentMessage,
   type AllotmentRecall,
   type AllotmentReport,
-  type GrantedLimit,
+  type AllotmentUpdate,
+  type IssuedLimit,
   type KeyAdjustments,
   type TransferredAllotment,
   WHOLE_SHARE,
@@ -35,14 +35,14 @@ export function encodeAllotmentMessage(
     case 'allotment-grant':
       return withoutEmptyEnd(2, [
         message.id,
-        message.grants.map(encodeGrant),
-        encodeLimitsIds(message.grants),
-        message.grants.flatMap((grant, at) => (grant?.used ? [at, grant.used] : [])),
+        message.updates.map(encodeUpdate),
+        encodeLimitsIds(message.updates),
+        message.updates.flatMap((update, at) => (update?.used ? [at, update.used] : [])),
         (message.recalls ?? []).flatMap(({ hashHi, hashLo, isEnd }) => [hashHi, hashLo, isEnd]),
-        message.grants.flatMap((grant, at) =>
-          grant?.limits ? [at, grant.limits.flatMap(encodeLimit)] : [],
+        message.updates.flatMap((update, at) =>
+          update?.limits ? [at, update.limits.flatMap(encodeLimit)] : [],
         ),
-        message.grants.flatMap((grant, at) => encodeAdjustments(at, grant?.adjustments)),
+        message.updates.flatMap((update, at) => encodeAdjustments(at, update?.adjustments)),
       ])
     case 'allotment-transfer':
       return [
@@ -69,13 +69,13 @@ export function decodeAllotmentMessage(
     addFields(frame, reports, decodeLimitsId)
     return { type, id, counts, reports }
   }
-  const grants = frame.list(FRAME_ALLOTMENTS_MAX, decodeGrant)
-  addFields(frame, grants, decodeLimitsId)
-  addFields(frame, grants, (item) => ({ used: item.uints(RULE_LIMITS_MAX) }))
+  const updates = frame.list(FRAME_ALLOTMENTS_MAX, decodeUpdate)
+  addFields(frame, updates, decodeLimitsId)
+  addFields(frame, updates, (item) => ({ used: item.uints(RULE_LIMITS_MAX) }))
   const recalls = frame.optional((item) => item.tuples(FRAME_ALLOTMENTS_MAX, decodeRecall))
-  addFields(frame, grants, decodeLimits)
-  addFields(frame, grants, decodeAdjustments)
-  return recalls?.length ? { type, id, grants, recalls } : { type, id, grants }
+  addFields(frame, updates, decodeLimits)
+  addFields(frame, updates, decodeAdjustments)
+  return recalls?.length ? { type, id, updates, recalls } : { type, id, updates }
 }
 
 /** Leaves out the empty lists at the end, but keeps the first `required` fields. */
@@ -85,7 +85,7 @@ function withoutEmptyEnd(required: number, fields: readonly (number | readonly u
 }
 
 /**
- * Readers accept no further field in a report or a grant. So such a field follows at the end
+ * Readers accept no further field in a report or an update. So such a field follows at the end
  * of the message, in a list of the index of each record and its value.
  */
 function addFields<Item extends object>(
@@ -103,7 +103,7 @@ function addFields<Item extends object>(
   )
 }
 
-function encodeLimitsIds(items: readonly (AllotmentReport | AllotmentGrant | undefined)[]) {
+function encodeLimitsIds(items: readonly (AllotmentReport | AllotmentUpdate | undefined)[]) {
   return items.flatMap((item, at) => (item?.limitsId === undefined ? [] : [at, item.limitsId]))
 }
 
@@ -115,7 +115,7 @@ function decodeRecall(item: FrameReader): AllotmentRecall {
   return { hashHi: item.uint32(), hashLo: item.uint32(), isEnd: item.boolean() }
 }
 
-function encodeLimit({ rate, burst }: GrantedLimit): number[] {
+function encodeLimit({ rate, burst }: IssuedLimit): number[] {
   return [rate.count, rate.periodMs, burst]
 }
 
@@ -125,7 +125,7 @@ function decodeLimits(item: FrameReader) {
   return { limits }
 }
 
-function decodeLimit(item: FrameReader): GrantedLimit {
+function decodeLimit(item: FrameReader): IssuedLimit {
   const [count, periodMs, burst] = [item.uint(), item.uint(), item.uint32()]
   if (Math.min(count, periodMs, burst) === 0) throw new MalformedFrameError()
   return { rate: { count, periodMs }, burst }
@@ -170,13 +170,13 @@ function decodeTransferred(item: FrameReader): TransferredAllotment {
   }
 }
 
-function encodeGrant(grant: AllotmentGrant | undefined): unknown[] {
-  if (grant === undefined) return [null]
-  const { share, target, forMs, added, left, spare, holders } = grant
+function encodeUpdate(update: AllotmentUpdate | undefined): unknown[] {
+  if (update === undefined) return [null]
+  const { share, target, forMs, added, left, spare, holders } = update
   return [share, target, forMs, added, left, spare, holders]
 }
 
-function decodeGrant(fields: FrameReader): AllotmentGrant | undefined {
+function decodeUpdate(fields: FrameReader): AllotmentUpdate | undefined {
   if (fields.skipIf(null)) return undefined
   return {
     share: fields.uint(WHOLE_SHARE),

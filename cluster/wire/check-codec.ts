@@ -212,7 +212,7 @@ function encodeTraces(checks: readonly ForwardedCheck[]): unknown[] {
   return traces
 }
 
-/** The granted leases, with the index of the decision. */
+/** The issued leases, with the index of the decision. */
 export function encodeLeases(decisions: readonly ForwardedDecision[]): number[] {
   const flat: number[] = []
   decisions.forEach(({ lease }, at) => {

@@ -55,7 +55,7 @@ function changesKey({ action, cost }: Admission): boolean {
  */
 export type LeaseAdmission =
   /** The node has counted them for another node, which may admit them within `forMs`. */
-  | { readonly type: 'granted'; readonly to: NodeId; readonly forMs: number }
+  | { readonly type: 'issued'; readonly to: NodeId; readonly forMs: number }
   | { readonly type: 'spent' }
 
 /** A decision that a node has received, until the node reports what it does with it. */
@@ -177,7 +177,7 @@ export class AdmissionLedger {
         this.record(entry)
         if (lease === undefined) continue
         const { tokens, forMs } = lease
-        this.record({ ...entry, cost: tokens, lease: { type: 'granted', to, forMs } })
+        this.record({ ...entry, cost: tokens, lease: { type: 'issued', to, forMs } })
       }
     }
   }
@@ -282,7 +282,7 @@ function hasEffect(action: EntryAction = 'check', verdict: Verdict | Reason): bo
 
 /** Whether an entry is an admitted check. */
 export function isAdmittedCheck({ action = 'check', lease }: Admission): boolean {
-  return action === 'check' && lease?.type !== 'granted'
+  return action === 'check' && lease?.type !== 'issued'
 }
 
 function relayedDecisionKey(node: NodeId, action: EntryAction, cost: number, key: string): string {

@@ -12,7 +12,7 @@ export class ObserverList implements Handlers {
   readonly onRequest: Handlers['onRequest'] = []
   readonly onAnswer: Handlers['onAnswer'] = []
   readonly onAdmission: Handlers['onAdmission'] = []
-  readonly onLeaseGrant: Handlers['onLeaseGrant'] = []
+  readonly onLeaseIssued: Handlers['onLeaseIssued'] = []
   readonly onAdjustment: Handlers['onAdjustment'] = []
   readonly onClaim: Handlers['onClaim'] = []
   readonly onReservationExpiry: Handlers['onReservationExpiry'] = []

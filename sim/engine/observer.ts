@@ -69,7 +69,7 @@ export interface Observer {
   /** A node has admitted a check now. */
   onAdmission?(admission: Admission): void
   /** A node has counted tokens now that it leases to another one. */
-  onLeaseGrant?(lease: Admission): void
+  onLeaseIssued?(lease: Admission): void
   /** A node has refunded tokens, charged a penalty, or drained or reset a key now. */
   onAdjustment?(deed: Admission): void
   /**

@@ -1,6 +1,6 @@
 import type { NodeDescription } from '../../cluster/message.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
-import { isDivisible } from '../../src/core/limiter/lease-grant.ts'
+import { isDivisible } from '../../src/core/limiter/leasing.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import type { Network } from './network/network.ts'
 import type { Delay } from './network/network-path.ts'

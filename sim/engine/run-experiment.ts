@@ -231,7 +231,7 @@ function keyResultsOf(
   for (const checks of keys.values()) {
     const { rule, key } = (checks[0] as CountedRequest).request
     const all = entriesByKey.get(`${rule}/${world.keyHashHex(rule, key)}`) ?? []
-    const clientAdmissions = all.filter(({ lease }) => lease?.type !== 'granted')
+    const clientAdmissions = all.filter(({ lease }) => lease?.type !== 'issued')
     const admittedChecks = clientAdmissions.filter(isAdmittedCheck)
     const requestedChecks = checks.map(({ requestedMs, request }) => ({
       atMs: requestedMs,

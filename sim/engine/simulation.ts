@@ -374,8 +374,8 @@ export class Simulation implements HostObserver, FaultTarget {
   }
 
   #onLedgerEntry(deed: Admission): void {
-    if (deed.lease?.type === 'granted') {
-      for (const notify of this.#observers.onLeaseGrant) notify(deed)
+    if (deed.lease?.type === 'issued') {
+      for (const notify of this.#observers.onLeaseIssued) notify(deed)
     } else if (deed.action === 'claim') {
       for (const notify of this.#observers.onClaim) notify(deed)
     } else if (isAdmittedCheck(deed)) for (const notify of this.#observers.onAdmission) notify(deed)

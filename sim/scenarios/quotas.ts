@@ -40,7 +40,7 @@ function penalty(tokens: number, atMs: number): Flow {
   return { ...bursts(2, 100, atMs, atMs + 100), cost: { min: B, max: B }, corrections }
 }
 
-/** `starts`: how many bursts the bound has. Only nodes that describe themselves grant allotments. */
+/** `starts`: how many bursts the bound has. Only nodes that describe themselves issue allotments. */
 function scenario(name: string, description: string, starts: number, plan: Plan): Scenario {
   return {
     name: `quotas-${name}`,

@@ -18,7 +18,7 @@ import {
   steady,
 } from './scenario.ts'
 
-/** The first allotments are granted 6 s after the ring has changed. By now they are steady. */
+/** The first allotments are issued 6 s after the ring has changed. By now they are steady. */
 const FAULT_AT_MS = 7_000
 const CUT_MS = 20_000
 /** A side that admits a tenth too much exceeds the bound in this time. */

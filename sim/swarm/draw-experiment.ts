@@ -1,7 +1,7 @@
 import type { Random } from '../../cluster/random.ts'
 import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
-import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/lease-grant.ts'
+import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/leasing.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../engine/experiment.ts'

@@ -43,7 +43,7 @@ export function drawQuotaExperiment(seed: number, nodes: number, safetyMs: numbe
     seed,
     nodes,
     rules: settles ? [rule, SETTLEMENT_RULE] : [rule],
-    // Only nodes that describe themselves grant allotments.
+    // Only nodes that describe themselves issue allotments.
     capacities: ids.map(() => 1),
     ...(regionCount > 1 && {
       regions: { names, delay: { minMs: 40, maxMs: pick([41, 120], random) } },

@@ -29,7 +29,7 @@ export interface RunningNode {
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */
   mistake(request: RuleCheck): Rejection | undefined
   /**
-   * Checks a request under all rules that match it; see `Evaluator`. Without `cost`, each rule
+   * Checks a request under all rules that match it; see `VerdictMaker`. Without `cost`, each rule
    * uses its own. The promise resolves like that of `check`.
    */
   checkRequest(

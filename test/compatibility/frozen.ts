@@ -41,7 +41,7 @@ export type {
   WeightReport,
 } from '../../cluster/message.ts'
 export { ACTIONS, MEMBER_STATES, SYNC_STATES, VERDICTS } from '../../cluster/message.ts'
-export type { AllotmentGrant, AllotmentReport } from '../../cluster/regions/allotment-messages.ts'
+export type { AllotmentReport, AllotmentUpdate } from '../../cluster/regions/allotment-messages.ts'
 export {
   ADDRESS_BYTES_MAX,
   COST_MAX,

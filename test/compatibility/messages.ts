@@ -1,6 +1,6 @@
 import type {
-  AllotmentGrant,
   AllotmentReport,
+  AllotmentUpdate,
   Counts,
   DigestBlock,
   EntryWrite,
@@ -309,7 +309,7 @@ const ALLOTMENT: AllotmentReport = {
   shareMin: 196,
 }
 
-const GRANT: AllotmentGrant = {
+const UPDATE: AllotmentUpdate = {
   share: 202,
   target: 203,
   forMs: 204,
@@ -330,7 +330,7 @@ const ALLOTMENT_MESSAGES: readonly Message[] = [
   {
     type: 'allotment-grant',
     id: 201,
-    grants: [GRANT, undefined],
+    updates: [UPDATE, undefined],
   },
   { type: 'allotment-transfer', allotments: [{ ...ALLOTMENT, node: OTHER, forMs: 211 }] },
 ]
@@ -378,20 +378,20 @@ function withSettlementsAndLimitsIds(message: Message): Message {
     return { ...message, reports: [...message.reports, { ...ALLOTMENT, limitsId: 0x8000_0232 }] }
   }
   if (message.type !== 'allotment-grant') return message
-  const grant: AllotmentGrant = {
-    ...GRANT,
+  const update: AllotmentUpdate = {
+    ...UPDATE,
     limitsId: 0x8000_0233,
     used: [234, 235],
     limits: [{ rate: { count: 236, periodMs: 237 }, burst: 238 }],
     adjustments: { sinceMs: 239, resets: 240, penalised: 241, refunded: 242, owed: 243 },
   }
-  return { ...message, grants: [...message.grants, grant] }
+  return { ...message, updates: [...message.updates, update] }
 }
 
 const RECALLS: Message = {
   type: 'allotment-grant',
   id: 0,
-  grants: [],
+  updates: [],
   recalls: [
     { hashHi: 0x8000_0244, hashLo: 245, isEnd: true },
     { hashHi: 246, hashLo: 247, isEnd: false },

@@ -188,9 +188,9 @@ export const DECIDING: readonly Defect[] = [
     breaks: 'leased tokens are not counted as admitted',
     edits: [
       {
-        file: 'src/core/limiter/lease-grant.ts',
+        file: 'src/core/limiter/leasing.ts',
         find: `  store.recordAdmission(key, tokens, nowMs)
-  store.grantedLeases.add(key, tokens, nowMs + forMs)
+  store.issuedLeases.add(key, tokens, nowMs + forMs)
   `,
         replace: '',
       },
@@ -199,16 +199,16 @@ export const DECIDING: readonly Defect[] = [
   },
   {
     name: 'lease-drains-at-once',
-    breaks: 'leased tokens drain from the time of the grant, not from the end of the lease',
+    breaks: 'leased tokens drain from the start of the lease, not from its end',
     edits: [
       {
-        file: 'src/core/limiter/lease-grant.ts',
-        find: `  store.grantedLeases.add(key, tokens, nowMs + forMs)
+        file: 'src/core/limiter/leasing.ts',
+        find: `  store.issuedLeases.add(key, tokens, nowMs + forMs)
   `,
         replace: '',
       },
       {
-        file: 'src/core/limiter/lease-grant.ts',
+        file: 'src/core/limiter/leasing.ts',
         find: `    if (drainPerMs > 0) continue
     `,
         replace: '',

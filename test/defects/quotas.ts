@@ -11,8 +11,8 @@ export const QUOTAS: readonly Defect[] = [
     edits: [
       {
         file: ALLOTMENT,
-        find: 'this.grant?.share ?? 0) * this.percent)',
-        replace: 'this.grant?.target ?? 0) * this.percent)',
+        find: 'this.update?.share ?? 0) * this.percent)',
+        replace: 'this.update?.target ?? 0) * this.percent)',
       },
     ],
     scenarios: ['quotas-demand-moves'],
@@ -21,7 +21,7 @@ export const QUOTAS: readonly Defect[] = [
     name: 'quota-by-own-file',
     breaks: 'an Envoy gets the limits of its node, although the owner has lower ones',
     edits: [
-      { file: ALLOTMENT, find: 'grant.limits ?? this.#askedLimits', replace: 'this.#askedLimits' },
+      { file: ALLOTMENT, find: 'update.limits ?? this.#askedLimits', replace: 'this.#askedLimits' },
     ],
     scenarios: ['quotas-owner-lowers'],
   },

@@ -25,7 +25,7 @@ export const REGIONS: readonly Defect[] = [
   },
   {
     name: 'allotments-not-transferred',
-    breaks: 'an owner that leaves does not pass on which allotments it has granted',
+    breaks: 'an owner that leaves does not pass on which allotments it has issued',
     edits: [
       {
         file: LEDGER,
@@ -36,8 +36,8 @@ export const REGIONS: readonly Defect[] = [
     scenarios: ['regions-restart'],
   },
   {
-    name: 'allotments-granted-at-once',
-    breaks: 'the successor of a dead owner grants shares before it knows the former ones',
+    name: 'allotments-issued-at-once',
+    breaks: 'the successor of a dead owner issues shares before it knows the former ones',
     edits: [
       {
         file: LEDGER,
@@ -49,7 +49,7 @@ export const REGIONS: readonly Defect[] = [
   },
   {
     name: 'allotment-not-counted',
-    breaks: 'a holder does not count what it admits, so the owner grants it again',
+    breaks: 'a holder does not count what it admits, so the owner issues it again',
     edits: [
       { file: ALLOTMENT, find: 'this.key, cost, nowMs, true', replace: 'this.key, 0, nowMs, true' },
     ],

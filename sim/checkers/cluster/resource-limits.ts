@@ -4,7 +4,7 @@ import {
   WEIGHT_TABLES_MAX,
 } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/granted-leases.ts'
+import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/issued-leases.ts'
 import type { Node } from '../../../src/core/node/node.ts'
 import { every } from '../model/check-times.ts'
 import type { Oracle } from '../oracle.ts'
@@ -39,7 +39,7 @@ function checkSizes(
   for (const { rule, store } of limiter.rules) {
     check(`rows of ${rule.name}`, store.table.highWaterRow, rowsMax)
     check(`keys of ${rule.name}`, store.table.keyCount, rowsMax)
-    check(`leased keys of ${rule.name}`, store.grantedLeases.keyCount, LEASED_KEYS_MAX)
+    check(`leased keys of ${rule.name}`, store.issuedLeases.keyCount, LEASED_KEYS_MAX)
     check(`unacknowledged keys of ${rule.name}`, store.acknowledgements.keyCount, rowsMax)
     check(`unsent keys of ${rule.name}`, store.dirtyKeys.size, rowsMax)
   }

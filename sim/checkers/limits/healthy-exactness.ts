@@ -37,7 +37,7 @@ import { drainedInLease } from './lease-limits.ts'
  *
  * For a sliding window X is computed by whole slices, so the check is up to one slice's tokens too
  * lenient. For a rule with leases, an admission counts when the client gets it. The X of refusals
- * then includes whole leases from when they are granted, plus R·(maximum duration of a lease). It
+ * then includes whole leases from when they are issued, plus R·(maximum duration of a lease). It
  * is too high by the leased tokens that are never spent. Refunds do not lower this X, because the
  * tokens may be leased.
  *
@@ -61,7 +61,7 @@ export const healthyExactness: Oracle = {
       onInterval() {
         canBeExact &&= steady.isApplicable
       },
-      onLeaseGrant(entry) {
+      onLeaseIssued(entry) {
         const key = model.keyOf(entry)
         sliceMeters.admit(key, world.nowMs, entry.cost)
         steady.isExact(key, entry.cost)

@@ -7,60 +7,60 @@ import { sliceStartMs } from '../model/count-retention.ts'
 import { isDraining } from '../model/meter.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
-interface GrantedLease {
-  readonly granter: NodeId
+interface IssuedLease {
+  readonly issuer: NodeId
   readonly atMs: number
   readonly untilMs: number
   readonly tokens: number
-  /** The limits of the key when the lease was granted. */
+  /** The limits of the key when the lease was issued. */
   readonly limits: readonly LimitPolicy[] | undefined
   tokensLeft: number
 }
 
 /**
  * Invariant 26: leases are respected. Each token that a node admits without asking the owner comes
- * from a granted lease that has not expired. Leases that expire first are spent first.
+ * from an issued lease that has not expired. Leases that expire first are spent first.
  *
- * No lease lasts longer than `LEASE_MS`. A lease is spent in the window in which it was granted;
+ * No lease lasts longer than `LEASE_MS`. A lease is spent in the window in which it was issued;
  * for windows that may begin at any time, in the same slice. A node never has more than half of a
  * burst leased out. If a late request with former limits reaches it, earlier leases count as used.
  *
  * Times are not checked if clocks change while nodes run, and windows are not checked if nodes
- * disagree about them. A slow node reports its grants later than it makes them.
+ * disagree about them. A slow node reports its leases later than it issues them.
  */
 export const leaseLimits: Oracle = {
   invariant: 26,
   name: 'leases are respected',
   watch(context) {
     const { world, timeline, model, judges, report } = context
-    const granted = new Map<NodeId, Map<string, GrantedLease[]>>()
+    const issued = new Map<NodeId, Map<string, IssuedLease[]>>()
     /** When a node has given a key other limits. */
     const claimedMs = new Map<string, number>()
-    const leasesOf = (node: NodeId, name: string) => granted.get(node)?.get(name) ?? []
+    const leasesOf = (node: NodeId, name: string) => issued.get(node)?.get(name) ?? []
     return {
-      onNodeStart: (node) => granted.delete(node),
+      onNodeStart: (node) => issued.delete(node),
       onClaim: ({ node, rule, key, atMs }) => claimedMs.set(`${node} ${rule}/${key}`, atMs),
-      onLeaseGrant(entry) {
-        const { node: granter, cost: tokens, lease, atMs, limits } = entry
-        if (lease?.type !== 'granted') return
+      onLeaseIssued(entry) {
+        const { node: issuer, cost: tokens, lease, atMs, limits } = entry
+        if (lease?.type !== 'issued') return
         const { to, forMs } = lease
         const { name, policies } = model.keyOf(entry)
         if (forMs > LEASE_MS)
-          report(`${granter} leased ${tokens} of ${name} to ${to} for ${forMs} ms`)
-        const held = granted.get(to) ?? new Map<string, GrantedLease[]>()
+          report(`${issuer} leased ${tokens} of ${name} to ${to} for ${forMs} ms`)
+        const held = issued.get(to) ?? new Map<string, IssuedLease[]>()
         const active = leasesOf(to, name).filter(({ untilMs }) => untilMs > atMs)
-        active.push({ granter, atMs, untilMs: atMs + forMs, tokens, tokensLeft: tokens, limits })
-        granted.set(to, held.set(name, active))
+        active.push({ issuer, atMs, untilMs: atMs + forMs, tokens, tokensLeft: tokens, limits })
+        issued.set(to, held.set(name, active))
         const leases = world.nodeIds.flatMap((id) => leasesOf(id, name))
-        const sinceMs = claimedMs.get(`${granter} ${name}`) ?? 0
+        const sinceMs = claimedMs.get(`${issuer} ${name}`) ?? 0
         const leased = leases.filter((one) => {
           const isCounted = one.untilMs > atMs && one.atMs >= sinceMs
-          return one.granter === granter && isCounted && one.limits === limits
+          return one.issuer === issuer && isCounted && one.limits === limits
         })
         const sum = leased.reduce((all, one) => all + one.tokens, 0)
         const burst = Math.min(...policies.map((one) => one.burst))
-        if (judges(!timeline.rulesDiffer && !timeline.wasSlow(granter)) && sum > burst / 2) {
-          report(`${granter} has leased ${sum} of ${name}, more than half of ${burst}`)
+        if (judges(!timeline.rulesDiffer && !timeline.wasSlow(issuer)) && sum > burst / 2) {
+          report(`${issuer} has leased ${sum} of ${name}, more than half of ${burst}`)
         }
       },
       onAdmission(entry) {
@@ -84,7 +84,7 @@ export const leaseLimits: Oracle = {
   },
 }
 
-/** Tokens that drain while a lease lasts, until its granter considers it expired. */
+/** Tokens that drain while a lease lasts, until its issuer considers it expired. */
 export function drainedInLease(policy: LimitPolicy): number {
   const { count, periodMs } = policy.rate
   return isDraining(policy) ? ((LEASE_MS + EXPIRY_STEP_MS) * count) / periodMs : 0
@@ -94,12 +94,12 @@ export function drainedInLease(policy: LimitPolicy): number {
 const EXPIRY_STEP_MS = 11
 
 /**
- * Whether the lease was granted under the limits of the admission. If the limits of a key equal those of
+ * Whether the lease was issued under the limits of the admission. If the limits of a key equal those of
  * its rule, a forwarded check names them, but the answer of the node does not.
  */
 function hasLimitsOf(
   { experiment }: OracleContext,
-  { limits }: GrantedLease,
+  { limits }: IssuedLease,
   entry: Admission,
 ): boolean {
   if (limits === entry.limits) return true
@@ -110,7 +110,7 @@ function hasLimitsOf(
 
 function isLeaseUsable(
   { experiment, timeline }: OracleContext,
-  { atMs, untilMs }: GrantedLease,
+  { atMs, untilMs }: IssuedLease,
   entry: Admission,
   policies: readonly LimitPolicy[],
 ): boolean {

@@ -11,7 +11,7 @@ import { SteadyPeriod } from '../model/steady-period.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 // Invariants 2, 20 and 21 for keys that regions divide. No node knows the exact level of such a key:
-// a holder knows that of its last grant, and the owner lacks the last admissions of holders.
+// a holder knows that of its last update, and the owner lacks the last admissions of holders.
 
 /** The level of the owner may be too high by what refills while the counts of holders are late. */
 const LATE_MS = 2 * ALLOTMENT_RENEWAL_MS
@@ -24,7 +24,7 @@ const KNOWN_MS = ALLOTMENT_MS / 2 + ALLOTMENT_RENEWAL_MS
  * - No admission raises the meter above B, unless a penalty has raised it: holders learn of that late.
  * - `remaining` is at most the room of the whole key, plus what was taken in the last `KNOWN_MS`. It is
  *   at least the smallest room of the last L, minus R·`LATE_MS`. A holder may also lack the refunds of the
- *   last `KNOWN_MS`. What others have taken in this time can count twice there: its grant has these tokens,
+ *   last `KNOWN_MS`. What others have taken in this time can count twice there: its update has these tokens,
  *   and they hide by how much the level of its counts is too high.
  * - A refusal asks for a longer wait than one renewal only if the whole key needs it.
  */
@@ -49,7 +49,7 @@ export const wholeKeyAnswers: Oracle = {
       return key
     }
     return {
-      onLeaseGrant: onUse,
+      onLeaseIssued: onUse,
       onAdmission(entry) {
         const key = onUse(entry)
         const isExact = steady.isExact(key, entry.cost) && !historyOf(key).hasPenalties
@@ -136,7 +136,7 @@ class History {
       this.#overtaken += Math.max(0, unknown - Math.min(...levels))
     }
     this.hasPenalties ||= action === 'penalise'
-    if (lease !== undefined) this.#leased += lease.type === 'granted' ? cost : -cost
+    if (lease !== undefined) this.#leased += lease.type === 'issued' ? cost : -cost
     const first = this.#changes.findIndex((change) => change.atMs > atMs - ALLOTMENT_MS)
     // One earlier change stays, because its level lasts into this time.
     if (first > CHANGES_DROPPED_MIN) this.#changes = this.#changes.slice(first - 1)
@@ -226,7 +226,7 @@ export const retryAfterInRegions: Oracle = {
     }
     return {
       onAdmission: onUse,
-      onLeaseGrant: onUse,
+      onLeaseIssued: onUse,
       onAdjustment: onUse,
       onRuleChange: () => refusals.clear(),
       onAnswer(seen) {

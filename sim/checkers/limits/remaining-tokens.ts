@@ -15,7 +15,7 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * refunds in the same reply or instant. In an unhealthy cluster `remaining` must not exceed the
  * burst. This is not checked while nodes have different rules or remember a decision from that time: the
  * burst is that of the node that was asked, and `remaining` that of the decider. Nor is it checked for the
- * answer that gives a key other limits. An automatic lease repeats what the owner had left at its grant.
+ * answer that gives a key other limits. An automatic lease repeats what the owner had left when it issued it.
  */
 export const remainingTokens: Oracle = {
   invariant: 21,

@@ -137,7 +137,7 @@ export class ReferenceKey extends KeyMeters {
     const { atMs, cost } = entry
     const wholeMs = Math.floor(atMs)
     if (entry.lease?.type === 'spent') {
-      // The counts of the node that granted the lease contain it.
+      // The counts of the node that issued the lease contain it.
       this.use('admitted', wholeMs, cost)
       return
     }
@@ -166,10 +166,10 @@ export class ReferenceKey extends KeyMeters {
       actor.refundedTokens += cost
       return
     }
-    const isGranted = entry.lease?.type === 'granted'
-    this.#hasLeases ||= isGranted
-    const isPenalty = !isGranted && !isAdmittedCheck(entry)
-    if (!isGranted) this.use(isPenalty ? 'penalty' : 'admitted', wholeMs, cost)
+    const isIssued = entry.lease?.type === 'issued'
+    this.#hasLeases ||= isIssued
+    const isPenalty = !isIssued && !isAdmittedCheck(entry)
+    if (!isIssued) this.use(isPenalty ? 'penalty' : 'admitted', wholeMs, cost)
     if (isPenalty || this.slotMs(entry) > 0) actor.penalties.add(actor.costs.length)
     actor.timesMs.push(ownMs)
     actor.costs.push(cost)
@@ -213,7 +213,7 @@ export class ReferenceModel {
     const onEntry = (entry: Admission) => this.#apply(entry)
     world.addObserver({
       onAdmission: onEntry,
-      onLeaseGrant: onEntry,
+      onLeaseIssued: onEntry,
       onAdjustment: onEntry,
       onClaim: onEntry,
       onRuleChange: (_, { name }) => {

@@ -28,7 +28,7 @@ interface LoweredLevels {
  * The meter of a bucket begins empty with each adaptation and each change of the key's limits. When p
  * falls, it keeps no more than the new burst. If p changes between two admissions, it drains by the
  * higher one. When p rises, it is at most what the higher limit makes of the same admissions, as for
- * any limit that is raised: a new owner knows only the counts and the present p. Leased tokens are not in it, because they were granted before.
+ * any limit that is raised: a new owner knows only the counts and the present p. Leased tokens are not in it, because they were issued before.
  */
 export function loweredLimits(boundOf: BoundOf): Oracle {
   return {

@@ -9,7 +9,7 @@ const RESTART_MS = REPORT_MS + FOLLOW_MS
 const KNOWN_MS = 1_000
 
 /**
- * Invariant 45: in a healthy cluster, a quota ends with what it was granted under. After a reset every
+ * Invariant 45: in a healthy cluster, a quota ends with what it was issued under. After a reset every
  * Envoy drops its bucket. Under a counted limit, a bucket starts again after other limits, a refund or a
  * penalty. While the key owes a penalty, no Envoy refills.
  */

@@ -15,7 +15,7 @@ import type { OracleContext } from '../oracle.ts'
  * of the limits, one renewal, and the messages between regions.
  */
 export const FOLLOW_MS = 3_000
-/** With faults, an assignment lasts until the allotment ends that was granted before the change. */
+/** With faults, an assignment lasts until the allotment ends that was issued before the change. */
 const FOLLOW_WITH_FAULTS_MS = 9_000
 /** Limits that refill in this time count the reported requests; see docs/applications/envoy-quotas.md. */
 const COUNTED_MS = 30_000

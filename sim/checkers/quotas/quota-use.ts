@@ -2,7 +2,7 @@ import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 import { type QuotaKey, watchWholeKeys } from './quota-key.ts'
 
-/** Shares follow a new demand within 15 s, and the first ones are granted after `ALLOTMENT_MS`. */
+/** Shares follow a new demand within 15 s, and the first ones are issued after `ALLOTMENT_MS`. */
 const SETTLED_MS = 15_000 + ALLOTMENT_MS
 const MEASURED_MS = 10_000
 const USE_MIN = 0.85

@@ -229,11 +229,11 @@ export class Envoy {
 
   #openQuota(stream: Stream): EnvoyQuota {
     const { node, host } = stream
-    const onGrant = () => this.#after(0, () => host.runInput(() => this.#sendActions(stream)))
+    const onUpdate = () => this.#after(0, () => host.runInput(() => this.#sendActions(stream)))
     const onCount = (counter: string, cost: number) => {
       this.#record(node, cost, this.#world.individualLimits.named(counter))
     }
-    return new EnvoyQuota(host.node, { onGrant, onCount }, host.nowMs)
+    return new EnvoyQuota(host.node, { onUpdate, onCount }, host.nowMs)
   }
 
   #record(node: NodeId, cost: number, limits: Admission['limits']): void {

@@ -69,7 +69,7 @@ export interface Rule {
   /** Default: `nodes`. */
   readonly partitionWeights?: PartitionWeights
   /**
-   * Whether the owner of a hot key grants leases to other nodes. Default: automatic ones, which are
+   * Whether the owner of a hot key issues leases to other nodes. Default: automatic ones, which are
    * small, while a fast limit is far from being reached.
    */
   readonly leases?: boolean

@@ -14,15 +14,15 @@ export interface SpendResult {
   readonly fullAtMs: number
 }
 
-/** State of the key's tightest limit after the lease was granted. */
-export interface GrantedLimit {
+/** State of the key's tightest limit after the lease was issued. */
+export interface IssuedLimit {
   readonly limit: number
   readonly fullAtMs: number
   /** Tokens outside of leases, as far as answers should show them. Default: none. */
   readonly atOwner?: number | undefined
 }
 
-interface HeldLease extends GrantedLimit {
+interface HeldLease extends IssuedLimit {
   readonly tokens: number
   remaining: number
   readonly expiresAtMs: number
@@ -123,7 +123,7 @@ export class LeaseCache {
     rule: string,
     hashHi: number,
     hashLo: number,
-    lease: Lease & GrantedLimit & { readonly owner: string },
+    lease: Lease & IssuedLimit & { readonly owner: string },
     askedMs: number,
     nowMs: number,
   ): void {

@@ -104,11 +104,11 @@ export function adjustWithShare(
 }
 
 /**
- * Grants a lease to the peer that forwarded the check, if it has requested one. Only the owner
- * grants leases, and only in a steady cluster: it reaches all members, and the ring has not
+ * Issues a lease to the peer that forwarded the check, if it has requested one. Only the owner
+ * issues leases, and only in a steady cluster: it reaches all members, and the ring has not
  * changed recently. After a change other nodes would first have to know the leased tokens.
  */
-export function grantLease(
+export function issueLease(
   replica: Replica,
   state: RuleState,
   { hashHi: hi, hashLo: lo, requestedLeaseTokens = 0, forwardedBy }: InFlightCheck,
@@ -130,7 +130,7 @@ export function grantLease(
     members: placement.members.length,
     isAutomatic: state.rule.leases === undefined,
   }
-  return state.grantLease({ hi, lo }, request, nowMs)
+  return state.issueLease({ hi, lo }, request, nowMs)
 }
 
 /** A node learns within this time that the host of a dead member refuses connections. */

@@ -48,7 +48,7 @@ import {
   unknownRuleDecision,
 } from './forwarded-decision.ts'
 import { estimateKey } from './key-estimate.ts'
-import { grantLease, type LimitShare, limitShare } from './limit-share.ts'
+import { issueLease, type LimitShare, limitShare } from './limit-share.ts'
 import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions } from './node-options.ts'
 import { Overshoot } from './overshoot/overshoot.ts'
@@ -399,7 +399,7 @@ export class Node {
       return Object.assign(toForwardedDecision(id, decision, undefined, usage), { owner, share })
     const mayLease = check.requestedLeaseTokens !== undefined && this.#mayLease(state, key, nowMs)
     const lease = mayLease
-      ? grantLease(this.#replica, state, check, decision, owner, nowMs)
+      ? issueLease(this.#replica, state, check, decision, owner, nowMs)
       : undefined
     return toForwardedDecision(id, decision, lease, usage)
   }

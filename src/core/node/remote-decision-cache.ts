@@ -95,8 +95,8 @@ export class RemoteDecisionCache {
     const { tokens, forMs } = lease
     const fullAtMs = askedMs + resetMs + forMs + extraResetMs(state.rule, limit, tokens)
     const atOwner = state.rule.leases === undefined ? Math.max(0, decision.remaining - tokens) : 0
-    const granted = { tokens, forMs, owner, limit, fullAtMs, atOwner }
-    this.#leases.add(state.rule.name, key.hi, key.lo, granted, askedMs, nowMs)
+    const issued = { tokens, forMs, owner, limit, fullAtMs, atOwner }
+    this.#leases.add(state.rule.name, key.hi, key.lo, issued, askedMs, nowMs)
   }
 
   /** Called when tokens of the key were given back: it may be allowed again. */

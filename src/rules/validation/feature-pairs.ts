@@ -1,6 +1,6 @@
 import { errorAt, type Path, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { DiagnosticCode } from '../../base/documents/diagnostic-code.ts'
-import { ALLOTMENT_BURST_MIN } from '../../core/limiter/lease-grant.ts'
+import { ALLOTMENT_BURST_MIN } from '../../core/limiter/leasing.ts'
 
 /**
  * The features that can meet in one key, with their names in messages and docs. Each pair of them

@@ -1,5 +1,5 @@
 import type { Path, UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { ALLOTMENT_BURST_MIN } from '../../core/limiter/lease-grant.ts'
+import { ALLOTMENT_BURST_MIN } from '../../core/limiter/leasing.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
   countsTiersApart,

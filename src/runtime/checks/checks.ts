@@ -4,7 +4,6 @@ import { blockCounterName } from '../../rules/book/counter-name.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { isBlocked } from '../../rules/evaluation/deny-actions.ts'
-import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/evaluator.ts'
 import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import { priorityByRules } from '../../rules/evaluation/priority-by-rules.ts'
 import {
@@ -16,6 +15,7 @@ import {
   type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { KeyUsage } from '../../rules/evaluation/usage.ts'
+import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/verdict-maker.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'

@@ -1,17 +1,17 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
-import type {
-  CheckGroup,
-  PreparedCheck,
-  Verdict,
-  VerdictOptions,
-} from '../../rules/evaluation/evaluator.ts'
 import { reportToGroups } from '../../rules/evaluation/observed-groups.ts'
 import type {
   ConfiguredCheck,
   RuleAnswer,
   RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
+import type {
+  CheckGroup,
+  PreparedCheck,
+  Verdict,
+  VerdictOptions,
+} from '../../rules/evaluation/verdict-maker.ts'
 import type {
   CheckCounters,
   DecisionPath,

@@ -1,6 +1,6 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import { type LimitSet, overshootOf } from '../../rules/definition.ts'
-import type { CheckGroup, PreparedCheck } from '../../rules/evaluation/evaluator.ts'
+import type { CheckGroup, PreparedCheck } from '../../rules/evaluation/verdict-maker.ts'
 
 // Some checks must not be admitted at once, although the core cannot tell them from ordinary ones.
 

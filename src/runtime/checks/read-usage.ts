@@ -1,6 +1,6 @@
 import type { Rejection } from '../../core/limiter/check.ts'
-import type { CheckGroup } from '../../rules/evaluation/evaluator.ts'
 import { type KeyUsage, USAGE_KEYS_MAX, type UsageRequest } from '../../rules/evaluation/usage.ts'
+import type { CheckGroup } from '../../rules/evaluation/verdict-maker.ts'
 import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
 
 /**

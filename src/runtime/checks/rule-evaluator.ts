@@ -7,12 +7,6 @@ import type { LimitSet } from '../../rules/definition.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
-import {
-  type CheckGroup,
-  Evaluator,
-  type PreparedCheck,
-  type Verdict,
-} from '../../rules/evaluation/evaluator.ts'
 import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
 import {
   type AnswerReason,
@@ -25,6 +19,12 @@ import {
   STEPS_MAX,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
+import {
+  type CheckGroup,
+  type PreparedCheck,
+  type Verdict,
+  VerdictMaker,
+} from '../../rules/evaluation/verdict-maker.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
@@ -67,11 +67,11 @@ const BLOCKED_RETRY_MS = 3_600_000
 
 /**
  * Evaluates checks by the rules of a book. It finds the rules of a check and the limits of its keys:
- * those of a tier, an override or the rule itself. Then `Evaluator` gives the verdict.
+ * those of a tier, an override or the rule itself. Then `VerdictMaker` gives the verdict.
  */
 export class RuleEvaluator {
   readonly book: RuleBook
-  readonly verdicts: Evaluator
+  readonly verdicts: VerdictMaker
   readonly #backend: LimiterBackend
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
@@ -81,7 +81,7 @@ export class RuleEvaluator {
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
     this.book = book
-    this.verdicts = new Evaluator(dependencies)
+    this.verdicts = new VerdictMaker(dependencies)
     this.#backend = backend
     this.#validateRequest = validate
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
@@ -214,7 +214,7 @@ export class RuleEvaluator {
 
   /**
    * A rule in shadow mode must not reject the check of other rules. If its step is not valid, it only
-   * says that it would not have allowed the check. `Evaluator` does this for a cost above the burst.
+   * says that it would not have allowed the check. `VerdictMaker` does this for a cost above the burst.
    */
   #withValidShadows(checks: PreparedCheck[]): PreparedCheck[] {
     if (checks.length === 1) return checks

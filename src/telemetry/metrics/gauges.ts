@@ -29,7 +29,7 @@ export interface GaugeSource {
   clockOffsetsMs(): ReadonlyMap<string, number>
   /** The members in the ring. */
   members(): readonly MemberVersion[]
-  /** The allotments that this node holds, and the keys of which it has granted allotments. */
+  /** The allotments that this node holds, and the keys of which it has issued allotments. */
   allotments(): { readonly held: number; readonly keys: number }
 }
 

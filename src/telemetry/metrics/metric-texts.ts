@@ -23,7 +23,7 @@ export const METRIC_TEXTS = {
     'The release and the protocol version of each node in the ring; always 1.',
   rate_limiter_member_region_info: 'The region of each node in the ring that has one; always 1.',
   rate_limiter_held_parts: 'Number of allotments that this node holds.',
-  rate_limiter_divided_keys: 'Number of keys of which this node has granted allotments.',
+  rate_limiter_divided_keys: 'Number of keys of which this node has issued allotments.',
   rate_limiter_clock_error_seconds:
     "How far this node's time is behind its wall clock; negative if it is ahead.",
   rate_limiter_clock_offset_seconds: 'Offset of the clock of a peer; positive if it is ahead.',

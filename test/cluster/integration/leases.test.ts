@@ -4,7 +4,7 @@ import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'
 
-// Leases in a cluster: which node grants them, which node uses them, and when there are none.
+// Leases in a cluster: which node issues them, which node uses them, and when there are none.
 
 function hotRule(count = 1_000, leases = true): Rule {
   return { name: 'demo', limits: [{ rate: { count, periodMs: 1_000 }, burst: count }], leases }
@@ -96,7 +96,7 @@ describe('a hot key', () => {
     expect(shareOf(sendChecks(50), 'lease')).toBe(0)
   })
 
-  test('has no leases after a change of the rules until its owner grants new ones', () => {
+  test('has no leases after a change of the rules until its owner issues new ones', () => {
     const { cluster, key, sendChecks } = start(hotRule())
     sendChecks(200)
     const request = { key }

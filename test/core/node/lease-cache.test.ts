@@ -4,7 +4,7 @@ import { LeaseCache } from '../../../src/core/node/lease-cache.ts'
 
 const OWNER = 'n1'
 const KEY = ['rule', 1, 2] as const
-const GRANTED = { limit: 0, fullAtMs: 5_000, owner: OWNER }
+const ISSUED = { limit: 0, fullAtMs: 5_000, owner: OWNER }
 
 /**
  * A cache whose clients have requested `demand` tokens of the key within `LEASE_MS` before `atMs`.
@@ -17,15 +17,15 @@ function cacheWithDemand(demand: number, atMs: number): LeaseCache {
   return leases
 }
 
-function grant(leases: LeaseCache, tokens: number, askedMs: number, nowMs = askedMs): void {
-  leases.add(...KEY, { tokens, forMs: LEASE_MS, ...GRANTED }, askedMs, nowMs)
+function issue(leases: LeaseCache, tokens: number, askedMs: number, nowMs = askedMs): void {
+  leases.add(...KEY, { tokens, forMs: LEASE_MS, ...ISSUED }, askedMs, nowMs)
 }
 
 /** A cache that has requested a lease at 1,000 ms, and has got these tokens at once. */
 function cacheWithLease(tokens: number): LeaseCache {
   const leases = cacheWithDemand(40, 1_000)
   leases.tokensToRequest(...KEY, 1_000)
-  grant(leases, tokens, 1_000)
+  issue(leases, tokens, 1_000)
   return leases
 }
 
@@ -38,7 +38,7 @@ describe('LeaseCache', () => {
   test('spends the lease token by token and returns the remaining tokens', () => {
     const leases = cacheWithDemand(40, 1_000)
     expect(leases.tokensToRequest(...KEY, 1_000)).toBe(40)
-    grant(leases, 40, 1_000)
+    issue(leases, 40, 1_000)
     expect(leases.spend(...KEY, 3, OWNER, 1_002)).toEqual({
       limit: 0,
       remaining: 37,
@@ -52,13 +52,13 @@ describe('LeaseCache', () => {
   test('expires a lease `LEASE_MS` after its request, even if it arrives late', () => {
     const leases = cacheWithDemand(40, 1_000)
     leases.tokensToRequest(...KEY, 1_000)
-    grant(leases, 100, 1_000, 1_020)
+    issue(leases, 100, 1_000, 1_020)
     expect(leases.spend(...KEY, 1, OWNER, 1_050)).toBeDefined()
     leases.tokensToRequest(...KEY, 1_000 + LEASE_MS - 1)
     expect(leases.spend(...KEY, 1, OWNER, 1_000 + LEASE_MS - 1)).toBeDefined()
     expect(leases.spend(...KEY, 1, OWNER, 1_000 + LEASE_MS)).toBeUndefined()
     const late = cacheWithDemand(40, 1_000)
-    grant(late, 40, 1_000, 1_000 + LEASE_MS)
+    issue(late, 40, 1_000, 1_000 + LEASE_MS)
     expect(late.spend(...KEY, 1, OWNER, 1_000 + LEASE_MS)).toBeUndefined()
   })
 
@@ -83,13 +83,13 @@ describe('LeaseCache', () => {
 
   test('uses two leases for a check that costs more than one of them has left', () => {
     const leases = cacheWithLease(10)
-    grant(leases, 10, 1_000)
+    issue(leases, 10, 1_000)
     expect(leases.spend(...KEY, 20, OWNER, 1_001)).toMatchObject({ remaining: 0 })
   })
 
   test('spends the lease that expires first before the next one', () => {
     const leases = cacheWithLease(10)
-    grant(leases, 30, 1_040)
+    issue(leases, 30, 1_040)
     leases.tokensToRequest(...KEY, 1_040)
     expect(leases.spend(...KEY, 10, OWNER, 1_041)).toMatchObject({ remaining: 30 })
     leases.tokensToRequest(...KEY, 1_120)

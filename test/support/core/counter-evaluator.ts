@@ -3,15 +3,15 @@ import type { Matched } from '../../../src/rules/book/find-limits.ts'
 import type { Consequence } from '../../../src/rules/definition.ts'
 import type { LimiterBackend } from '../../../src/rules/evaluation/backend.ts'
 import type { ResetCounter } from '../../../src/rules/evaluation/deny-actions.ts'
-import { Evaluator } from '../../../src/rules/evaluation/evaluator.ts'
 import type { RuleCheckResult } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../../src/rules/evaluation/steps.ts'
+import { VerdictMaker } from '../../../src/rules/evaluation/verdict-maker.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { onlyResult } from '../../../src/runtime/checks/rule-evaluator.ts'
 
 /** The evaluator in front of a backend of the test, for checks of one counter. */
 export class CounterEvaluator {
-  readonly #evaluator: Evaluator
+  readonly #verdicts: VerdictMaker
 
   constructor(
     backend: LimiterBackend,
@@ -19,7 +19,7 @@ export class CounterEvaluator {
     resets?: ResetCounter,
   ) {
     const book = { consequences, coreRules: [], regionCounters: new Map() }
-    this.#evaluator = new Evaluator({
+    this.#verdicts = new VerdictMaker({
       book,
       backend,
       resets,
@@ -29,12 +29,12 @@ export class CounterEvaluator {
   }
 
   check(request: CheckRequest): RuleCheckResult | Promise<RuleCheckResult> {
-    const verdict = this.#evaluator.decide([{ checks: [counted(request)] }])
+    const verdict = this.#verdicts.decide([{ checks: [counted(request)] }])
     return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
   }
 
   adjust(action: Adjustment, request: CheckRequest): RuleCheckResult | Promise<RuleCheckResult> {
-    return this.#evaluator.adjust(action, counted(request))
+    return this.#verdicts.adjust(action, counted(request))
   }
 }
 

@@ -19,9 +19,9 @@ import {
 } from '../../../cluster/message.ts'
 import type { WeightTable } from '../../../cluster/partition/weight-table.ts'
 import {
-  type AllotmentGrant,
   type AllotmentMessage,
   type AllotmentReport,
+  type AllotmentUpdate,
   WHOLE_SHARE,
 } from '../../../cluster/regions/allotment-messages.ts'
 import {
@@ -191,11 +191,11 @@ function isAllotmentMessage(message: Message): message is AllotmentMessage {
 }
 
 function judgeParts(message: AllotmentMessage, found: Findings): void {
-  const parts: readonly (AllotmentReport | AllotmentGrant | undefined)[] =
+  const parts: readonly (AllotmentReport | AllotmentUpdate | undefined)[] =
     'reports' in message
       ? message.reports
-      : 'grants' in message
-        ? message.grants
+      : 'updates' in message
+        ? message.updates
         : message.allotments
   found.list(parts, 'parts', FRAME_ALLOTMENTS_MAX)
   for (const part of parts.filter((one) => one !== undefined)) {

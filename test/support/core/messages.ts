@@ -255,7 +255,7 @@ const tokens = fc.array(whole, { minLength: 1, maxLength: RULE_LIMITS_MAX })
 const forMs = fc.nat(ALLOTMENT_MS)
 const partFields = { rule: text(256), hashHi: word, hashLo: word, proxy: whole, share, tokens }
 const allotmentReport = { ...partFields, demand: whole, shareMin: share }
-const grantFields = {
+const updateFields = {
   share,
   target: share,
   forMs,
@@ -265,17 +265,17 @@ const grantFields = {
   holders: whole,
 }
 const positive = fc.integer({ min: 1, max: 2 ** 32 - 1 })
-const grantedLimit = fc.record({
+const issuedLimit = fc.record({
   rate: fc.record({ count: positive, periodMs: positive }),
   burst: positive,
 })
 /** The first form of each has no optional fields. */
-const grant = fc.oneof(
-  fc.record(grantFields),
-  fc.record({ ...grantFields, limitsId: word, used: tokens }),
+const update = fc.oneof(
+  fc.record(updateFields),
+  fc.record({ ...updateFields, limitsId: word, used: tokens }),
   fc.record({
-    ...grantFields,
-    limits: fc.array(grantedLimit, { minLength: 1, maxLength: RULE_LIMITS_MAX }),
+    ...updateFields,
+    limits: fc.array(issuedLimit, { minLength: 1, maxLength: RULE_LIMITS_MAX }),
     adjustments: fc.record({
       sinceMs: whole,
       resets: whole,
@@ -425,7 +425,7 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
   'allotment-grant': fc.record({
     type: fc.constant('allotment-grant' as const),
     id: whole,
-    grants: upTo(FRAME_ALLOTMENTS_MAX, fc.option(grant, { nil: undefined })),
+    updates: upTo(FRAME_ALLOTMENTS_MAX, fc.option(update, { nil: undefined })),
     recalls: fc.option(fc.array(recall, { minLength: 1, maxLength: FRAME_ALLOTMENTS_MAX }), {
       nil: undefined,
     }),

@@ -13,7 +13,7 @@ rules:
 `
 export const ROUND_TRIP_MS = 80
 
-/** Owners grant no parts for `ALLOTMENT_MS` after a change of the ring. Nodes compile meanwhile. */
+/** Owners issue no parts for `ALLOTMENT_MS` after a change of the ring. Nodes compile meanwhile. */
 export async function warmUp(cluster: TwoRegions): Promise<void> {
   const forMs = ALLOTMENT_MS + GOSSIP_INTERVAL_MS
   await offer(cluster, { rule: 'owner', keys: 50, perSecond: 400, forMs })

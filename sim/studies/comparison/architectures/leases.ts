@@ -11,9 +11,9 @@ import {
 import { StoreClient } from './store-client.ts'
 
 /**
- * A store that grants leases: a server gets several tokens of a key at once and spends them without
+ * A store that issues leases: a server gets several tokens of a key at once and spends them without
  * asking. Examples are Doorman's capacity leases, throttlekit's leased mode and bucket4j's
- * batching. The store counts a lease as consumed when it grants it, and unspent tokens expire after
+ * batching. The store counts a lease as consumed when it issues it, and unspent tokens expire after
  * `TTL_MS`. Therefore the store never exceeds the limit. Real admissions exceed it by at most the
  * leases that can be outstanding, nodes × tokens. If the store is unreachable, each server applies
  * 1/N of the limit (Doorman's safe capacity) in addition to its current lease.
@@ -89,33 +89,33 @@ class LeaseClient {
     const { key, cost } = first.arrival
     const missing = cost - lease.tokens
     this.#client.request(
-      () => this.#grant(key, missing),
-      (granted) => {
+      () => this.#issue(key, missing),
+      (issued) => {
         const pending = lease.pendingChecks ?? []
         lease.pendingChecks = undefined
-        if (granted === undefined) this.#decideLocally(pending)
-        else this.#onGrant(lease, granted, pending)
+        if (issued === undefined) this.#decideLocally(pending)
+        else this.#onIssued(lease, issued, pending)
       },
     )
   }
 
   /**
-   * Runs in the store. Grants as much of a lease as is available, or nothing if that is less than
+   * Runs in the store. Issues as much of a lease as is available, or nothing if that is less than
    * `missing`.
    */
-  #grant(key: string, missing: number): number {
+  #issue(key: string, missing: number): number {
     const { nowMs } = this.#world
     const bucket = this.#storeBuckets.of(key)
-    const granted = Math.min(bucket.roomAt(nowMs), Math.max(missing, LEASE_TOKENS))
-    if (granted < missing) return 0
-    bucket.charge(granted, nowMs)
-    return granted
+    const issued = Math.min(bucket.roomAt(nowMs), Math.max(missing, LEASE_TOKENS))
+    if (issued < missing) return 0
+    bucket.charge(issued, nowMs)
+    return issued
   }
 
-  #onGrant(lease: TokenLease, granted: number, pending: readonly PendingCheck[]): void {
-    if (granted > 0) {
+  #onIssued(lease: TokenLease, issued: number, pending: readonly PendingCheck[]): void {
+    if (issued > 0) {
       this.#dropExpired(lease)
-      lease.tokens += granted
+      lease.tokens += issued
       lease.expiresAtMs = this.#world.nowMs + TTL_MS
     }
     const unserved = pending.filter(({ arrival, answer }) => {
@@ -123,9 +123,9 @@ class LeaseClient {
       answer(this.#world.decide(arrival, true))
       return false
     })
-    // If the store granted nothing, it has nothing for the other checks either. Otherwise it may
+    // If the store issued nothing, it has nothing for the other checks either. Otherwise it may
     // have more.
-    if (granted > 0) this.#requestLease(lease, unserved)
+    if (issued > 0) this.#requestLease(lease, unserved)
     else for (const { answer } of unserved) answer('refused')
   }
 

@@ -37,7 +37,7 @@ export interface Buckets {
   bucketLevel(key: number, limit: number): number
   bucketTimeMs(key: number, limit: number): number
   setBucket(key: number, limit: number, level: number, atMs: number): void
-  readonly grantedLeases: { tokens(key: number): number }
+  readonly issuedLeases: { tokens(key: number): number }
   /** Undefined unless this node decides the key by a share of its limits. */
   partitionShare(key: number): object | undefined
   /** Units in use by the replicated counts alone. */

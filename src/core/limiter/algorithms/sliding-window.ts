@@ -142,7 +142,7 @@ function usesLastUse({ policy }: Limit, buckets: Buckets, key: number, index: nu
     policy.keepsWholeSlices !== true &&
     buckets.bucketLevel(key, index) <= 0 &&
     buckets.partitionShare(key) === undefined &&
-    buckets.grantedLeases.tokens(key) === 0
+    buckets.issuedLeases.tokens(key) === 0
   )
 }
 

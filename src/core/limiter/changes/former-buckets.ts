@@ -39,7 +39,7 @@ export function bucketsOf(
   places: readonly TableRow[],
   nowMs: number,
 ): readonly FormerBucket[] {
-  store.grantedLeases.expireNow(store, row, nowMs)
+  store.issuedLeases.expireNow(store, row, nowMs)
   return store.limits.map((limit, index) => {
     const level = store.level(row, index, nowMs)
     const excess = Math.max(0, level - limit.capacityUnits) / limit.tokenUnits

@@ -117,7 +117,7 @@ export function continueKey(
 
 /** Like `lastUseMs`, but without reading the counts, which would take several times as long. */
 function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
-  if (store.grantedLeases.tokens(row) > 0) return nowMs
+  if (store.issuedLeases.tokens(row) > 0) return nowMs
   let lastMs = nowMs
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit

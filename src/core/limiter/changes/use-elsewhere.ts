@@ -252,7 +252,7 @@ function forEachPeriod(
  */
 export function lastUseMs(store: KeyStore, row: number, nowMs: number): number {
   // Leased tokens may still be used.
-  if (store.grantedLeases.tokens(row) > 0) return nowMs
+  if (store.issuedLeases.tokens(row) > 0) return nowMs
   const { limits } = store
   const countsAllUse = (limit: Limit) => countsPenalties(limit, limits)
   const known = store.table.hasFlag(row, ACTING)

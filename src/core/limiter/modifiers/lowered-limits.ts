@@ -97,7 +97,7 @@ export class LoweredMeters implements Meters {
   #firstLevel(row: number, index: number, nowMs: number): number {
     const { capacityUnits, drainPerMs } = loweredBucket(this.written[index] as Limit, this.percent)
     const used = Math.min(capacityUnits, this.#store.bucketLevel(row, index) * LOWERED_SCALE)
-    const leased = this.#store.grantedLeases.leasedUnits(this.#store, row, index, nowMs)
+    const leased = this.#store.issuedLeases.leasedUnits(this.#store, row, index, nowMs)
     const drained = Math.max(0, nowMs - this.#store.bucketTimeMs(row, index)) * drainPerMs
     return Math.min(capacityUnits, Math.max(0, used - drained) + leased * LOWERED_SCALE)
   }
@@ -106,7 +106,7 @@ export class LoweredMeters implements Meters {
     const store = this.#store
     const limit = loweredBucket(this.written[index] as Limit, this.percent)
     const tokenUnits = limit.tokenUnits * weight
-    const usedMs = store.grantedLeases.tokens(row) > 0 ? nowMs : store.bucketTimeMs(row, index)
+    const usedMs = store.issuedLeases.tokens(row) > 0 ? nowMs : store.bucketTimeMs(row, index)
     return levelUnder({ ...limit, tokenUnits }, { store, row }, index, usedMs, nowMs)
   }
 

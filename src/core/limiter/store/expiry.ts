@@ -15,7 +15,7 @@ export function removeExpired(
   reachesAll = false,
 ): void {
   const { table } = store
-  store.grantedLeases.expireAll(store, nowMs)
+  store.issuedLeases.expireAll(store, nowMs)
   store.overfilledKeys.sweep(nowMs)
   const rows = Math.min(rowsMax, table.highWaterRow)
   const oldest = rows === 0 ? [] : oldestSlices(store, nowMs)

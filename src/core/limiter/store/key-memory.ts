@@ -6,7 +6,7 @@ import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
-import { GrantedLeases } from './granted-leases.ts'
+import { IssuedLeases } from './issued-leases.ts'
 import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
 import { OverfilledKeys } from './overfilled-keys.ts'
@@ -51,7 +51,7 @@ export class KeyMemory {
   readonly doubles: Float64Array
   readonly rowDoubles: number
   readonly dirtyKeys: DirtyKeys
-  readonly grantedLeases = new GrantedLeases()
+  readonly issuedLeases = new IssuedLeases()
   readonly acknowledgements = new AcknowledgementTracker()
   readonly eviction = new Eviction()
   /** The share of the limit that each key has during a partition. */

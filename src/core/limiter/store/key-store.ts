@@ -16,7 +16,7 @@ import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
-import type { GrantedLeases } from './granted-leases.ts'
+import type { IssuedLeases } from './issued-leases.ts'
 import type { KeyMemory, KeyShare } from './key-memory.ts'
 import { ACTING, CREDIT, DEBT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
@@ -41,7 +41,7 @@ export class KeyStore implements Buckets {
   /** Own counts that have not been sent yet. */
   readonly dirtyKeys: DirtyKeys
   /** Own counts that other nodes may still use through leases. */
-  readonly grantedLeases: GrantedLeases
+  readonly issuedLeases: IssuedLeases
   /** In local mode: own counts that other members may not have. */
   readonly acknowledgements: AcknowledgementTracker
   /** All tables of the rule, if there are several. A key may have counts in each of them. */
@@ -68,7 +68,7 @@ export class KeyStore implements Buckets {
     this.digests = memory.digests
     this.dates = memory.dates
     this.dirtyKeys = memory.dirtyKeys
-    this.grantedLeases = memory.grantedLeases
+    this.issuedLeases = memory.issuedLeases
     this.acknowledgements = memory.acknowledgements
     this.#doubles = memory.doubles
     this.#rowDoubles = memory.rowDoubles
@@ -249,7 +249,7 @@ export class KeyStore implements Buckets {
   /** Units in use by the acting owner's bucket. */
   level(key: number, index: number, nowMs: number): number {
     const limit = this.#limits[index] as Limit
-    const leased = this.grantedLeases.leasedUnits(this, key, index, nowMs)
+    const leased = this.issuedLeases.leasedUnits(this, key, index, nowMs)
     return limit.algorithm.level(limit, this, key, index, nowMs) + leased
   }
 
@@ -264,15 +264,15 @@ export class KeyStore implements Buckets {
 
   setLevel(key: number, index: number, level: number, nowMs: number): void {
     const limit = this.#limits[index] as Limit
-    const inBucket = this.grantedLeases.levelWithoutLeases(this, key, index, level, nowMs)
+    const inBucket = this.issuedLeases.levelWithoutLeases(this, key, index, level, nowMs)
     limit.algorithm.setLevel(limit, this, key, index, inBucket, nowMs)
   }
 
   /** Milliseconds until this many of the units in use are free, if nothing more is taken. */
   timeToFreeMs(key: number, index: number, units: number, nowMs: number): number {
     const limit = this.#limits[index] as Limit
-    if (this.grantedLeases.leasedUnits(this, key, index, nowMs) > 0) {
-      return this.grantedLeases.timeToFreeMs(this, key, index, units, nowMs)
+    if (this.issuedLeases.leasedUnits(this, key, index, nowMs) > 0) {
+      return this.issuedLeases.timeToFreeMs(this, key, index, units, nowMs)
     }
     return limit.algorithm.timeToFreeMs(limit, this, key, index, units, nowMs)
   }
@@ -357,7 +357,7 @@ export class KeyStore implements Buckets {
 
   /** Removes what only the decider of a key keeps beside its bucket. */
   #forgetDecisions(key: number): void {
-    this.grantedLeases.removeKey(key)
+    this.issuedLeases.removeKey(key)
     this.#memory.overfilledKeys.remove(key)
     this.#memory.loweredLevels?.remove(key)
   }

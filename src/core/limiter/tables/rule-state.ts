@@ -13,11 +13,11 @@ import type { KeyHash, KeyHasher } from '../key-hash.ts'
 import {
   AUTOMATIC_TOKENS_MIN,
   automaticTokensMax,
-  grantLease,
   isDivisible,
   isLeasable,
+  issueLease,
   type LeaseRequest,
-} from '../lease-grant.ts'
+} from '../leasing.ts'
 import type { Limit } from '../limit.ts'
 import {
   decideInLocalMode,
@@ -218,9 +218,9 @@ export class RuleState {
     this.store.acknowledgements.add(row, tokens, this.quota(members) / 2, nowMs)
   }
 
-  /** Grants a lease of a key that this node has just decided by the full limits. */
-  grantLease(key: KeyHash, request: LeaseRequest, nowMs: number): ReturnType<typeof grantLease> {
-    return this.allowsLeases ? grantLease(this.claim(key, nowMs), key, request, nowMs) : undefined
+  /** Issues a lease of a key that this node has just decided by the full limits. */
+  issueLease(key: KeyHash, request: LeaseRequest, nowMs: number): ReturnType<typeof issueLease> {
+    return this.allowsLeases ? issueLease(this.claim(key, nowMs), key, request, nowMs) : undefined
   }
 
   /**

@@ -1,9 +1,9 @@
 import type { ForwardedCheck } from '../../../../cluster/message.ts'
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
 import {
-  type AllotmentGrant,
   type AllotmentRecall,
   type AllotmentReport,
+  type AllotmentUpdate,
   MICROTOKENS_PER_TOKEN,
   MILLITOKENS_PER_TOKEN,
   NO_PROXY,
@@ -21,7 +21,7 @@ import {
 } from '../../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
-import { leaseDurationMs } from '../../limiter/lease-grant.ts'
+import { leaseDurationMs } from '../../limiter/leasing.ts'
 import type { Limit } from '../../limiter/limit.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
@@ -44,7 +44,7 @@ import {
  * What the owner must assume about a holder: upper bounds of its share, and of the tokens that it
  * had at `reportedMs`.
  */
-export interface GrantedAllotment extends AllotmentReport {
+export interface IssuedAllotment extends AllotmentReport {
   readonly node: NodeId
   readonly reportedMs: number
   readonly untilMs: number
@@ -60,7 +60,7 @@ type Check = Pick<ForwardedCheck, 'cost' | 'modifiers'>
 interface AllotmentsOfKey {
   readonly hashHi: number
   readonly isPerRegion: boolean
-  allotments: readonly GrantedAllotment[]
+  allotments: readonly IssuedAllotment[]
   /**
    * No share grows before this time. After a change of the ring, allotments of the former owner may
    * still be in use, and this node may not know them.
@@ -79,7 +79,7 @@ export interface LedgerDependencies {
 }
 
 /**
- * The allotments that the owner of a key has granted. Holders count their admissions like every
+ * The allotments that the owner of a key has issued. Holders count their admissions like every
  * node, so an allotment that ends does not have to be returned. For each limit with the burst B,
  * the ledger keeps this true:
  *
@@ -99,7 +99,7 @@ export class AllotmentLedger {
     return this.#keys.size
   }
 
-  allotmentsOf(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
+  allotmentsOf(key: KeyHash, nowMs: number): readonly IssuedAllotment[] {
     const allotments = this.#keys.get(keyNumber(key))?.allotments ?? []
     return allotments.filter((allotment) => this.#mayBeInUse(allotment, nowMs))
   }
@@ -127,7 +127,7 @@ export class AllotmentLedger {
     return state === undefined ? OTHER_LIMITS : this.#dependencies.dividedLimitsId(state)
   }
 
-  #end(known: AllotmentsOfKey, hasOtherLimits: (allotment: GrantedAllotment) => boolean): void {
+  #end(known: AllotmentsOfKey, hasOtherLimits: (allotment: IssuedAllotment) => boolean): void {
     for (const allotment of known.allotments) {
       if (allotment.proxy !== NO_PROXY || !hasOtherLimits(allotment)) continue
       this.#recall(allotment, 'end')
@@ -136,14 +136,14 @@ export class AllotmentLedger {
   }
 
   /** Asks a region's holder to report, unless the same request is on its way. */
-  #recall(allotment: GrantedAllotment, kind: RecallKind): void {
+  #recall(allotment: IssuedAllotment, kind: RecallKind): void {
     const { node, proxy, hashHi, hashLo, recall } = allotment
     if (proxy !== NO_PROXY || recall === kind || recall === 'end') return
     allotment.recall = kind
     this.#dependencies.onRecall(node, { hashHi, hashLo, isEnd: kind === 'end' })
   }
 
-  /** Regions report at once, and get new grants by the present level. */
+  /** Regions report at once, and get new updates by the present level. */
   recallAll(key: KeyHash, kind: RecallKind, nowMs: number): void {
     for (const allotment of this.allotmentsOf(key, nowMs)) this.#recall(allotment, kind)
   }
@@ -154,7 +154,7 @@ export class AllotmentLedger {
     if (known !== undefined) this.#keepWholeKey(known, ALLOTMENT_MS, nowMs)
   }
 
-  /** Takes the allotments back from the regions, and grants none for `forMs`. */
+  /** Takes the allotments back from the regions, and issues none for `forMs`. */
   #keepWholeKey(known: AllotmentsOfKey, forMs: number, nowMs: number): void {
     known.recalledUntilMs = Math.max(known.recalledUntilMs, nowMs + forMs)
     for (const allotment of known.allotments) {
@@ -206,37 +206,37 @@ export class AllotmentLedger {
   }
 
   /** Removes this node's own allotment, which it has stopped using. */
-  remove(key: KeyHash, own: GrantedAllotment): void {
+  remove(key: KeyHash, own: IssuedAllotment): void {
     const known = this.#keys.get(keyNumber(key))
     if (known !== undefined)
       known.allotments = known.allotments.filter((allotment) => allotment !== own)
   }
 
-  /** The node that grants the allotments of a key. */
+  /** The node that issues the allotments of a key. */
   ownerOf(hashHi: number, isPerRegion: boolean): NodeId | undefined {
     const { membership, regions } = this.#replica
     return (isPerRegion ? regions : membership).placement.owner(hashHi)
   }
 
-  /** Answers the report of a holder. Undefined if this node cannot grant allotments of the key. */
-  grant(
+  /** Answers the report of a holder. Undefined if this node cannot issue allotments of the key. */
+  issue(
     node: NodeId,
     report: AllotmentReport,
     state: RuleState,
     nowMs: number,
-  ): AllotmentGrant | undefined {
+  ): AllotmentUpdate | undefined {
     const { membership } = this.#replica
     const key = { hi: report.hashHi, lo: report.hashLo }
     const isOwner = this.ownerOf(key.hi, state.isPerRegion) === membership.self.id
-    const mayGrant = isOwner && this.#replica.canDecide(nowMs)
-    const known = mayGrant ? this.#ensureKey(key, state.isPerRegion) : undefined
+    const mayIssue = isOwner && this.#replica.canDecide(nowMs)
+    const known = mayIssue ? this.#ensureKey(key, state.isPerRegion) : undefined
     const others = this.allotmentsOf(key, nowMs).filter(
       (allotment) => !this.#yieldsTo(allotment, node, report, nowMs),
     )
     if (known === undefined || others.length >= KEY_ALLOTMENTS_MAX) return undefined
     if (!this.#hasLimitsOfKey(report, state)) {
       known.allotments = others
-      return NO_GRANT
+      return NO_ALLOTMENT
     }
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
@@ -253,7 +253,7 @@ export class AllotmentLedger {
     const pool = Math.floor(fraction * WHOLE_SHARE)
     const { target, free } = this.#divide(report, others, pool, nowMs)
     const share = Math.min(target, free, nowMs < known.growsFromMs ? report.share : WHOLE_SHARE)
-    // The holder uses its former share until the grant arrives, so the larger of both is recorded.
+    // The holder uses its former share until the update arrives, so the larger of both is recorded.
     // A region without a share refills nothing until then.
     const held = {
       ...report,
@@ -304,13 +304,13 @@ export class AllotmentLedger {
    */
   #divide(
     report: AllotmentReport,
-    others: readonly GrantedAllotment[],
+    others: readonly IssuedAllotment[],
     pool: number,
     nowMs: number,
   ) {
     const unreachable = this.#replica.membership.unreachable(nowMs)
     const reached = others.filter(({ node }) => !unreachable.has(node))
-    const sharesOf = (allotments: readonly GrantedAllotment[]) =>
+    const sharesOf = (allotments: readonly IssuedAllotment[]) =>
       sumOf(allotments, ({ share }) => share)
     const free = Math.min(pool - sharesOf(reached), WHOLE_SHARE - sharesOf(others))
     const claims = [...reached, report].filter((claim) => !isEnding(claim))
@@ -325,7 +325,7 @@ export class AllotmentLedger {
    * also replaces that of a silent node in the same region, whose place the sender has taken.
    */
   #yieldsTo(
-    allotment: GrantedAllotment,
+    allotment: IssuedAllotment,
     node: NodeId,
     { proxy }: AllotmentReport,
     nowMs: number,
@@ -341,7 +341,7 @@ export class AllotmentLedger {
    * An allotment ends early when its node is known to be gone. That of an Envoy does not, because
    * the Envoy continues to admit requests without the node.
    */
-  #mayBeInUse({ node, proxy, untilMs }: GrantedAllotment, nowMs: number): boolean {
+  #mayBeInUse({ node, proxy, untilMs }: IssuedAllotment, nowMs: number): boolean {
     if (nowMs >= untilMs) return false
     const { membership } = this.#replica
     return proxy !== NO_PROXY || membership.possiblyAlive().has(node) || !membership.record(node)
@@ -412,7 +412,7 @@ export class AllotmentLedger {
 }
 
 /** The answer to a report under other limits than the key has. */
-const NO_GRANT: AllotmentGrant = {
+const NO_ALLOTMENT: AllotmentUpdate = {
   share: 0,
   target: 0,
   forMs: ALLOTMENT_MS,
@@ -432,7 +432,7 @@ function usedMicrotokens(limits: readonly LimitPolicy[], left: readonly number[]
 
 /**
  * A region without a share sends its check to the owner, behind its report. Returns the tokens that
- * the grant must leave for this check beside the reserve. 0 for one token, or if the key has too few.
+ * the update must leave for this check beside the reserve. 0 for one token, or if the key has too few.
  */
 function awaitedCost(
   { proxy, share, shareMin }: AllotmentReport,
@@ -464,7 +464,7 @@ function tokensLeft(state: RuleState, key: KeyHash, share: LimitShare, nowMs: nu
 
 /** For each limit, the tokens of `left` that the given allotments do not hold. */
 function roomBeside(
-  allotments: readonly GrantedAllotment[],
+  allotments: readonly IssuedAllotment[],
   { rule }: RuleState,
   left: readonly number[],
   nowMs: number,
@@ -480,7 +480,7 @@ function roomBeside(
  * The most tokens that a holder can have now, including those that it has used since its report.
  */
 function tokensOf(
-  allotment: GrantedAllotment,
+  allotment: IssuedAllotment,
   limit: LimitPolicy,
   at: number,
   nowMs: number,

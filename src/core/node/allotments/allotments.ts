@@ -1,11 +1,11 @@
 import {
-  type AllotmentGrant,
-  type AllotmentGrantMessage,
   type AllotmentHandler,
   type AllotmentMessage,
   type AllotmentRecall,
   type AllotmentReport,
   type AllotmentTransferMessage,
+  type AllotmentUpdate,
+  type AllotmentUpdateMessage,
   NO_PROXY,
   OTHER_LIMITS,
   WHOLE_SHARE,
@@ -28,7 +28,7 @@ import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { asksForUsage } from '../account.ts'
 import { decideWithShare, type LimitShare } from '../limit-share.ts'
 import type { ModifierSource } from '../modifier-source.ts'
-import { AllotmentLedger, type GrantedAllotment } from './allotment-ledger.ts'
+import { AllotmentLedger, type IssuedAllotment } from './allotment-ledger.ts'
 import { sumOf } from './division.ts'
 import { type ChargedAction, EnvoyAdjustments } from './envoy-adjustments.ts'
 import { countsReports } from './envoy-allotment.ts'
@@ -64,7 +64,7 @@ interface Request {
  *
  * A node has both roles:
  *
- * - As a holder, it reports its demand to the owner about once a second, and gets a new grant.
+ * - As a holder, it reports its demand to the owner about once a second, and gets a new update.
  * - As an owner, it answers these reports from its `AllotmentLedger`.
  */
 export class Allotments implements AllotmentHandler {
@@ -97,8 +97,8 @@ export class Allotments implements AllotmentHandler {
       dividedLimitsId: (state) => this.#dividedLimitsId(state),
       onRecall: (holder, recall) => this.#recall(holder, recall),
     })
-    // Grants for an earlier process of this node may still arrive. The ids start at a number that
-    // differs for each process, so that such a grant matches no request.
+    // Updates for an earlier process of this node may still arrive. The ids start at a number that
+    // differs for each process, so that such an update matches no request.
     this.#lastId = replica.membership.self.incarnation % 2 ** 31
     this.#ownEnvoyNumber = this.nextEnvoyNumber()
   }
@@ -264,7 +264,7 @@ export class Allotments implements AllotmentHandler {
       this.#recall(holder, { hashHi: key.hi, hashLo: key.lo, isEnd: false })
   }
 
-  #envoysOf(key: KeyHash, nowMs: number): GrantedAllotment[] {
+  #envoysOf(key: KeyHash, nowMs: number): IssuedAllotment[] {
     const { id } = this.#replica.membership.self
     return this.ledger.allotmentsOf(key, nowMs).filter((one) => {
       return isOfEnvoy(one) && !(one.node === id && one.proxy === this.#ownEnvoyNumber)
@@ -329,7 +329,7 @@ export class Allotments implements AllotmentHandler {
    * Returns the allotments of the key that other nodes and Envoys may be using. If there are none,
    * the owner has the whole key again, and this method also ends its own allotment.
    */
-  otherAllotments(key: KeyHash, nowMs: number): readonly GrantedAllotment[] {
+  otherAllotments(key: KeyHash, nowMs: number): readonly IssuedAllotment[] {
     const allotments = this.ledger.allotmentsOf(key, nowMs)
     const { id } = this.#replica.membership.self
     const own = allotments.filter(
@@ -377,7 +377,12 @@ export class Allotments implements AllotmentHandler {
     for (const [holder, all] of this.#recalls) {
       if (!this.#replica.membership.isLinked(holder)) continue
       for (const recalls of inFrames(all)) {
-        this.#replica.send(holder, { type: 'allotment-grant', id: NO_REQUEST, grants: [], recalls })
+        this.#replica.send(holder, {
+          type: 'allotment-grant',
+          id: NO_REQUEST,
+          updates: [],
+          recalls,
+        })
       }
     }
     this.#recalls.clear()
@@ -448,7 +453,7 @@ export class Allotments implements AllotmentHandler {
       allotments: some.map(({ allotment }) => allotment),
     })
     if (owner === membership.self.id) {
-      this.#onGrants(owner, this.#grant(owner, id, reports, nowMs), nowMs)
+      this.#onUpdates(owner, this.#issue(owner, id, reports, nowMs), nowMs)
     } else if (membership.isLinked(owner)) {
       const counts = this.#limiter.ownCountsSince(reports, nowMs - ALLOTMENT_MS, nowMs)
       const last = counts.pop() ?? NO_COUNTS
@@ -459,43 +464,43 @@ export class Allotments implements AllotmentHandler {
   }
 
   receive(from: NodeId, message: AllotmentMessage, nowMs: number): void {
-    if (message.type === 'allotment-grant') this.#onGrants(from, message, nowMs)
+    if (message.type === 'allotment-grant') this.#onUpdates(from, message, nowMs)
     else if (message.type === 'allotment-transfer') {
       for (const allotment of message.allotments) this.ledger.importAllotment(allotment, nowMs)
     } else if (message.reports.length > 0) {
-      this.#replica.send(from, this.#grant(from, message.id, message.reports, nowMs))
+      this.#replica.send(from, this.#issue(from, message.id, message.reports, nowMs))
     }
   }
 
-  #grant(
+  #issue(
     from: NodeId,
     id: number,
     reports: readonly AllotmentReport[],
     nowMs: number,
-  ): AllotmentGrantMessage {
-    const grants = reports.map((report): AllotmentGrant | undefined => {
+  ): AllotmentUpdateMessage {
+    const updates = reports.map((report): AllotmentUpdate | undefined => {
       const state = this.#limiter.rule(report.rule)
       if (state === undefined) return undefined
-      if (isOfEnvoy(report)) return this.#grantAmongEnvoys(from, report, state, nowMs)
-      return this.ledger.grant(from, report, state, nowMs)
+      if (isOfEnvoy(report)) return this.#issueAmongEnvoys(from, report, state, nowMs)
+      return this.ledger.issue(from, report, state, nowMs)
     })
-    return { type: 'allotment-grant', id, grants }
+    return { type: 'allotment-grant', id, updates }
   }
 
   /** No node decides for an Envoy in the meantime, so it gets the owner's limits if its node has others. */
-  #grantAmongEnvoys(
+  #issueAmongEnvoys(
     from: NodeId,
     { limitsId, ...report }: AllotmentReport,
     state: RuleState,
     nowMs: number,
-  ): AllotmentGrant | undefined {
-    const grant = this.ledger.grant(from, report, state, nowMs)
-    if (grant === undefined) return undefined
+  ): AllotmentUpdate | undefined {
+    const update = this.ledger.issue(from, report, state, nowMs)
+    if (update === undefined) return undefined
     const { limits } = state.rule
     const hasOtherLimits = limitsId !== undefined && limitsId !== limitsIdOf(limits)
-    return Object.assign(grant, {
+    return Object.assign(update, {
       // The level lacks what Envoys admit under a limit that is not counted.
-      spare: limits.some(countsReports) ? grant.spare : 0,
+      spare: limits.some(countsReports) ? update.spare : 0,
       limits: hasOtherLimits ? limits.map(({ rate, burst }) => ({ rate, burst })) : undefined,
       adjustments: this.#envoyAdjustments.of(
         state,
@@ -505,16 +510,16 @@ export class Allotments implements AllotmentHandler {
     })
   }
 
-  #onGrants(from: NodeId, { id, grants, recalls }: AllotmentGrantMessage, nowMs: number): void {
+  #onUpdates(from: NodeId, { id, updates, recalls }: AllotmentUpdateMessage, nowMs: number): void {
     for (const recall of recalls ?? []) this.#onRecall(recall)
     const request = this.#requests.get(id)
     if (request?.owner !== from) return
     this.#requests.delete(id)
     for (const [at, allotment] of request.allotments.entries()) {
-      const grant = grants[at]
-      if (allotment.requestId !== id || grant === undefined) continue
+      const update = updates[at]
+      if (allotment.requestId !== id || update === undefined) continue
       allotment.requestId = undefined
-      allotment.onGrant(grant, request.askedMs, nowMs)
+      allotment.onUpdate(update, request.askedMs, nowMs)
     }
   }
 

@@ -22,8 +22,8 @@ const NO_SUMS: Sums = { sinceMs: 0, resets: 0, penalised: 0, refunded: 0 }
 
 /**
  * What the owner has done to keys of which Envoys hold quotas. An Envoy keeps its tokens itself, so
- * its node has to learn of resets, penalties and refunds. Each grant has their sums, and so a lost
- * grant loses none of them.
+ * its node has to learn of resets, penalties and refunds. Each update has their sums, and so a lost
+ * update loses none of them.
  */
 export class EnvoyAdjustments {
   readonly #keys = new Map<number, AdjustedKey>()
@@ -68,7 +68,7 @@ function owedTokens(state: RuleState, key: KeyHash, nowMs: number): number {
   return Math.max(0, ...state.rule.limits.map(({ burst }, at) => (used[at] ?? 0) - burst))
 }
 
-/** What has happened to a key between two grants. */
+/** What has happened to a key between two updates. */
 export interface AdjustmentNews {
   readonly isReset: boolean
   readonly isAdjusted: boolean

@@ -1,6 +1,6 @@
 import {
-  type AllotmentGrant,
   type AllotmentReport,
+  type AllotmentUpdate,
   type KeyAdjustments,
   MILLITOKENS_PER_TOKEN,
   WHOLE_SHARE,
@@ -47,10 +47,10 @@ export function countsReports(limit: LimitPolicy): boolean {
 
 export interface EnvoyAllotmentEvents {
   /**
-   * Called after each grant. If this grant ends a time with too small a share, `followedMs` is the
+   * Called after each update. If this update ends a time with too small a share, `followedMs` is the
    * length of that time.
    */
-  onGrant(followedMs: number | undefined): void
+  onUpdate(followedMs: number | undefined): void
   /** How much of an adaptive limit applies. */
   percentOf(allotment: EnvoyAllotment): number
   /** Takes tokens of the key for requests that the Envoy has admitted. */
@@ -64,14 +64,14 @@ export class EnvoyAllotment implements HeldAllotment {
   readonly key: KeyHash
   dueMs: number
   requestId: number | undefined
-  /** The last grant of the owner. Undefined before the first. */
-  grant: AllotmentGrant | undefined
+  /** The last update of the owner. Undefined before the first. */
+  update: AllotmentUpdate | undefined
   untilMs = Number.NEGATIVE_INFINITY
   /** The key was reset. The bucket clears this. */
   isReset = false
   /** The Envoy's tokens stem from other limits, or from before an adjustment. The bucket clears this. */
   isOutdated = false
-  /** The limits under which the last grant was made: those that the owner has. */
+  /** The limits under which the last update was made: those that the owner has. */
   #limits: readonly LimitPolicy[]
   #percent = 100
   #left: readonly number[] = []
@@ -83,7 +83,7 @@ export class EnvoyAllotment implements HeldAllotment {
   #pausedUntilMs = Number.NEGATIVE_INFINITY
   /**
    * Admitted requests that are not counted yet, and how many of them were known at the last report.
-   * They wait for its grant, because they must not count if the key was reset after them.
+   * They wait for its update, because they must not count if the key was reset after them.
    */
   #uncounted = 0
   #askedUncounted = 0
@@ -142,15 +142,15 @@ export class EnvoyAllotment implements HeldAllotment {
 
   /** Number of holders of the key, including this one. */
   get holders(): number {
-    return Math.max(1, this.grant?.holders ?? 1)
+    return Math.max(1, this.update?.holders ?? 1)
   }
 
-  /** Whether the last grant knows the present limits and all reported requests. */
+  /** Whether the last update knows the present limits and all reported requests. */
   get isCurrent(): boolean {
     return this.#uncounted === 0 && this.#answeredLimitsId === limitsIdOf(this.rule.limits)
   }
 
-  /** The tokens that the key has left, by the last grant. */
+  /** The tokens that the key has left, by the last update. */
   get left(): number {
     return this.#leftAt(100)
   }
@@ -173,10 +173,10 @@ export class EnvoyAllotment implements HeldAllotment {
   /** The tokens per millisecond that the Envoy may refill. */
   allottedRate(nowMs: number): number {
     if (nowMs < this.#pausedUntilMs) return 0
-    return (this.rate * (this.grant?.share ?? 0) * this.percent) / (WHOLE_SHARE * 100)
+    return (this.rate * (this.update?.share ?? 0) * this.percent) / (WHOLE_SHARE * 100)
   }
 
-  /** Other limits need another grant. A reload creates new objects for equal limits, too. */
+  /** Other limits need another update. A reload creates new objects for equal limits, too. */
   setRule({ rule }: { readonly rule: Rule }, nowMs: number): void {
     if (limitsIdOf(rule.limits) !== limitsIdOf(this.rule.limits)) this.dueMs = nowMs
     this.rule = rule
@@ -209,7 +209,7 @@ export class EnvoyAllotment implements HeldAllotment {
   /** Records that the present share is sent to the Envoy, and is valid for `forMs`. */
   recordAssignment(forMs: number, nowMs: number): void {
     const untilMs = nowMs + forMs + ALLOTMENT_TRANSIT_MS
-    const share = this.grant?.share ?? 0
+    const share = this.update?.share ?? 0
     const larger = this.#assigned.filter((one) => one.untilMs > nowMs && one.share > share)
     this.#assigned = [...larger, { share, untilMs }]
   }
@@ -223,8 +223,8 @@ export class EnvoyAllotment implements HeldAllotment {
   report(nowMs: number): AllotmentReport | undefined {
     if (this.#isReturned) return undefined
     this.#assigned = this.#assigned.filter(({ untilMs }) => untilMs > nowMs)
-    const granted = this.#isClosed || nowMs >= this.untilMs ? 0 : (this.grant?.share ?? 0)
-    const share = Math.max(granted, ...this.#assigned.map((one) => one.share))
+    const issued = this.#isClosed || nowMs >= this.untilMs ? 0 : (this.update?.share ?? 0)
+    const share = Math.max(issued, ...this.#assigned.map((one) => one.share))
     this.#isReturned = this.#isClosed && share === 0
     const { name, limits } = this.rule
     this.#askedLimits = limits
@@ -245,26 +245,26 @@ export class EnvoyAllotment implements HeldAllotment {
     }
   }
 
-  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
-    this.#followLimits(grant.limits ?? this.#askedLimits)
-    this.#followAdjustments(grant.adjustments, nowMs)
+  onUpdate(update: AllotmentUpdate, askedMs: number, nowMs: number): void {
+    this.#followLimits(update.limits ?? this.#askedLimits)
+    this.#followAdjustments(update.adjustments, nowMs)
     this.#answeredLimitsId = limitsIdOf(this.#askedLimits)
     const counted = this.#askedUncounted
-    this.#left = grant.left
+    this.#left = update.left
     if (counted > 0) this.#count(nowMs)
-    this.#left = grant.left.map((left) => Math.max(0, left - counted))
-    this.grant = grant
-    this.untilMs = askedMs + grant.forMs
+    this.#left = update.left.map((left) => Math.max(0, left - counted))
+    this.update = update
+    this.untilMs = askedMs + update.forMs
     // Reports again as soon as a larger assignment expires. Only then can the owner give the
     // difference to another Envoy.
-    const larger = this.#assigned.filter(({ share }) => share > grant.share)
+    const larger = this.#assigned.filter(({ share }) => share > update.share)
     // The next report has the new counts, which other holders must know before their buckets start.
     const renewalMs = this.isCurrent && counted === 0 ? askedMs + ALLOTMENT_RENEWAL_MS : nowMs
     this.dueMs = Math.min(renewalMs, ...larger.map(({ untilMs }) => untilMs))
-    const isInNeed = grant.share < TOLERANCE * Math.min(grant.target, this.#demand)
+    const isInNeed = update.share < TOLERANCE * Math.min(update.target, this.#demand)
     const sinceMs = this.#inNeedMs
     this.#inNeedMs = isInNeed ? (sinceMs ?? askedMs) : undefined
-    this.#events.onGrant(isInNeed || sinceMs === undefined ? undefined : nowMs - sinceMs)
+    this.#events.onUpdate(isInNeed || sinceMs === undefined ? undefined : nowMs - sinceMs)
   }
 
   /** The demand is a share of the rate, so it changes with the rate. */
@@ -282,8 +282,8 @@ export class EnvoyAllotment implements HeldAllotment {
   }
 
   #followAdjustments(adjustments: KeyAdjustments | undefined, nowMs: number): void {
-    // The first grant has the tokens that are left after all former adjustments.
-    const former = this.grant === undefined ? adjustments : this.#adjustments
+    // The first update has the tokens that are left after all former adjustments.
+    const former = this.update === undefined ? adjustments : this.#adjustments
     const { isReset, isAdjusted, charged } = newsSince(former, adjustments)
     if (adjustments?.sinceMs) this.#adjustments = adjustments
     if (isReset) {

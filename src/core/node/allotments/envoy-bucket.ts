@@ -46,7 +46,7 @@ export class EnvoyBucket {
   #size: number | undefined
   /** Whether the Envoy has a token bucket, which a start must end first. */
   #isRunning: boolean
-  /** Whether a report has arrived whose requests the next grants will know. */
+  /** Whether a report has arrived whose requests the next updates will know. */
   #isReported = false
 
   /** `isRunning`: whether the Envoy still has the token bucket of other keys. */
@@ -101,7 +101,7 @@ export class EnvoyBucket {
    * portion of the tokens that the key has left. Returns whether it starts.
    *
    * A running bucket does not grow, unless its limits change: 5 of 10 tokens would become 10 of 20,
-   * and 5 of them were never granted. Under a counted limit it starts again instead. That waits for
+   * and 5 of them were never issued. Under a counted limit it starts again instead. That waits for
    * a report, because the key's counts lack the requests since the last one.
    */
   #resize(): boolean {

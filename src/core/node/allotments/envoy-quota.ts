@@ -22,7 +22,7 @@ export interface QuotaUsage {
 /** `abandon`: Envoy forgets the bucket and its unreported requests, until its next request. */
 export type QuotaAction = Assignment | { readonly type: 'abandon' }
 
-export interface QuotaEvents extends Pick<EnvoyAllotmentEvents, 'onGrant'> {
+export interface QuotaEvents extends Pick<EnvoyAllotmentEvents, 'onUpdate'> {
   /** This node has counted reported requests under this counter. */
   onCount?(counter: string, tokens: number): void
 }
@@ -59,7 +59,7 @@ export class EnvoyQuota {
   /** When the Envoy was asked to forget the bucket because of a reset, until it reports again. */
   #resetMs: number | undefined
 
-  /** Call `takeActions` after `onGrant`, after each report, and at each tick. */
+  /** Call `takeActions` after `onUpdate`, after each report, and at each tick. */
   constructor(node: QuotaNode, events: QuotaEvents, nowMs: number) {
     this.#node = node
     this.#events = events
@@ -155,7 +155,7 @@ export class EnvoyQuota {
   #open(keys: readonly QuotaKey[], isRunning: boolean, nowMs: number): void {
     const { allotments: holder, limiter, modifiers } = this.#node
     const events: EnvoyAllotmentEvents = {
-      onGrant: this.#events.onGrant,
+      onUpdate: this.#events.onUpdate,
       percentOf: (allotment) => modifiers.percentOf(allotment),
       // Like the holder of a region, this node counts by itself. Its next report has the counts.
       count: ({ rule, key, percent }, cost, atMs) => {

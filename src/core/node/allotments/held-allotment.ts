@@ -1,6 +1,6 @@
 import {
-  type AllotmentGrant,
   type AllotmentReport,
+  type AllotmentUpdate,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
@@ -19,7 +19,7 @@ export interface HeldAllotment {
   requestId: number | undefined
   /** Undefined if the allotment is not needed any more. */
   report(nowMs: number): AllotmentReport | undefined
-  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void
+  onUpdate(update: AllotmentUpdate, askedMs: number, nowMs: number): void
 }
 
 /** A key for a `Map`: 53 bits of the hash, which already depends on the rule. */
@@ -98,7 +98,7 @@ export function mostTokens(
 
 /**
  * The owner does not hand out this share of the tokens that a key has left. It needs them for
- * checks from regions whose allotment is empty or not granted yet.
+ * checks from regions whose allotment is empty or not issued yet.
  */
 export const RESERVE_SHARE = 0.25
 
@@ -127,7 +127,7 @@ export function mostTokensOfRegion(
  */
 export function needsWholeKey(
   limits: readonly LimitPolicy[],
-  { left, holders }: Pick<AllotmentGrant, 'left' | 'holders'>,
+  { left, holders }: Pick<AllotmentUpdate, 'left' | 'holders'>,
   cost: number,
 ): boolean {
   return cost > 1 && cost > Math.min(...mostTokens(limits, left)) / (2 * holders)

@@ -1,6 +1,6 @@
 import {
-  type AllotmentGrant,
   type AllotmentReport,
+  type AllotmentUpdate,
   MILLITOKENS_PER_TOKEN,
   NO_PROXY,
   OTHER_LIMITS,
@@ -60,7 +60,7 @@ export class RegionAllotment implements HeldAllotment {
   readonly #unsentTokensMax: number
   #isReturned = false
   readonly #limits: readonly LimitPolicy[]
-  #grant: AllotmentGrant | undefined
+  #update: AllotmentUpdate | undefined
   dueMs: number
   requestId: number | undefined
   #share = 0
@@ -69,7 +69,7 @@ export class RegionAllotment implements HeldAllotment {
   #tokensMs: number
   #lowTokens = 0
   /**
-   * Tokens that are in no allotment, by the last grant. While there are some, checks that this
+   * Tokens that are in no allotment, by the last update. While there are some, checks that this
    * allotment has no tokens for go to the owner.
    */
   #spare = 0
@@ -101,12 +101,12 @@ export class RegionAllotment implements HeldAllotment {
 
   /**
    * Decides a check and counts it. Undefined if the owner must decide it. `isOwner`: this node owns
-   * the key, and has better numbers than its own grants.
+   * the key, and has better numbers than its own updates.
    */
   decide(cost: number, nowMs: number, isOwner: boolean): Decision | undefined {
     this.#recordDemand(cost, nowMs)
     this.#refill(nowMs)
-    if (this.#grant === undefined || nowMs >= this.#untilMs) return undefined
+    if (this.#update === undefined || nowMs >= this.#untilMs) return undefined
     const least = Math.min(...this.#tokens)
     const isLow = least - cost < this.#lowTokens && this.#spare > 0
     if (isLow && this.requestId === undefined) this.dueMs = nowMs
@@ -115,7 +115,7 @@ export class RegionAllotment implements HeldAllotment {
       this.#spare -= cost
       return undefined
     }
-    const retryAfterMs = this.#retryAfterMs(this.#grant, cost, nowMs, isOwner)
+    const retryAfterMs = this.#retryAfterMs(this.#update, cost, nowMs, isOwner)
     if (retryAfterMs === 0) return undefined
     // A refund of 0 tokens only reads the numbers. A check with cost 0 would also remove the key's
     // partition multiplier.
@@ -155,7 +155,7 @@ export class RegionAllotment implements HeldAllotment {
    * With a share, the holder waits for its own refill if that comes before the next renewal. Otherwise
    * the owner can get the tokens from other regions sooner. Without a share, it waits for the whole key.
    */
-  #retryAfterMs(grant: AllotmentGrant, cost: number, nowMs: number, isOwner: boolean): number {
+  #retryAfterMs(update: AllotmentUpdate, cost: number, nowMs: number, isOwner: boolean): number {
     if (this.#share === 0) {
       const waitMs = isOwner ? 0 : this.#wholeKey.waitMs(cost, nowMs)
       const isKnown =
@@ -163,7 +163,7 @@ export class RegionAllotment implements HeldAllotment {
       return isKnown ? waitMs : 0
     }
     const isTooSmall = this.#share * this.state.costMax < cost * WHOLE_SHARE
-    if (isTooSmall || needsWholeKey(this.#limits, grant, cost)) return 0
+    if (isTooSmall || needsWholeKey(this.#limits, update, cost)) return 0
     const waitsMs = this.#limits.map((limit, at) => {
       const missing = cost - (this.#tokens[at] as number)
       return missing > 0 ? Math.ceil(missing / refillPerMs(limit, this.#share)) : 0
@@ -189,9 +189,9 @@ export class RegionAllotment implements HeldAllotment {
     this.#wholeKey.onCredit()
   }
 
-  /** Gives up the share and the tokens. The owner decides until the next grant. */
+  /** Gives up the share and the tokens. The owner decides until the next update. */
   end(): void {
-    this.#grant = undefined
+    this.#update = undefined
     this.#share = 0
     this.#tokens.fill(0)
   }
@@ -252,22 +252,22 @@ export class RegionAllotment implements HeldAllotment {
     }
   }
 
-  onGrant(grant: AllotmentGrant, askedMs: number, nowMs: number): void {
-    const { share, forMs, added, left, spare } = grant
-    if (this.isClosed || grant.limitsId === OTHER_LIMITS) {
+  onUpdate(update: AllotmentUpdate, askedMs: number, nowMs: number): void {
+    const { share, forMs, added, left, spare } = update
+    if (this.isClosed || update.limitsId === OTHER_LIMITS) {
       this.end()
       return
     }
     const tokensMax = mostTokensOfRegion(this.#limits, left, share)
-    this.#grant = grant
+    this.#update = update
     this.#refill(nowMs)
-    this.#wholeKey.onGrant(grant, this.state.exactUseOf(this.key, nowMs), (nowMs - askedMs) / 2)
+    this.#wholeKey.onUpdate(update, this.state.exactUseOf(this.key, nowMs), (nowMs - askedMs) / 2)
     const isSmaller = share < this.share(nowMs) - RETURNED_SHARE_MIN
     this.#share = share
     this.#untilMs = askedMs + forMs
     this.#spare = spare
     for (const [at, tokens] of this.#tokens.entries()) {
-      // The fraction of a token is kept. Otherwise a slow allotment would lose it with each grant,
+      // The fraction of a token is kept. Otherwise a slow allotment would lose it with each update,
       // and never reach a whole token.
       this.#tokens[at] = Math.min(tokens + (added[at] ?? 0), (tokensMax[at] ?? 0) + (tokens % 1))
     }

@@ -1,5 +1,5 @@
 import {
-  type AllotmentGrant,
+  type AllotmentUpdate,
   MICROTOKENS_PER_TOKEN,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
@@ -9,9 +9,9 @@ import { refillPerMs } from './held-allotment.ts'
 /**
  * What a holder knows about the tokens that all regions together have in use. It has two sources:
  *
- * - The last grant has the owner's level, but lacks what other regions have admitted since.
+ * - The last update has the owner's level, but lacks what other regions have admitted since.
  * - The holder's own counts get these admissions by gossip. But their level can be too high, because
- *   counts have slices. Each grant shows by how much.
+ *   counts have slices. Each update shows by how much.
  */
 export class WholeKey {
   readonly #limits: readonly LimitPolicy[]
@@ -20,7 +20,7 @@ export class WholeKey {
   /** For each limit: by how much the level of the counts was above the owner's. */
   readonly #excess: number[]
   #sinceReport = 0
-  /** Whether the grant had the exact level, and no tokens have returned since. */
+  /** Whether the update had the exact level, and no tokens have returned since. */
   #isExact = false
 
   constructor(limits: readonly LimitPolicy[]) {
@@ -48,7 +48,7 @@ export class WholeKey {
   }
 
   /** `counted`: the tokens in use by the holder's own counts. `ageMs`: the time since the owner's answer. */
-  onGrant({ used, left }: AllotmentGrant, counted: readonly number[], ageMs: number): void {
+  onUpdate({ used, left }: AllotmentUpdate, counted: readonly number[], ageMs: number): void {
     this.#isExact = used !== undefined
     for (const [at, limit] of this.#limits.entries()) {
       const sent = used ? (used[at] ?? 0) / MICROTOKENS_PER_TOKEN : limit.burst - (left[at] ?? 0)
@@ -64,7 +64,7 @@ export class WholeKey {
     this.#used.fill(0)
   }
 
-  /** The tokens that the key has left by the last grant. */
+  /** The tokens that the key has left by the last update. */
   get remaining(): number {
     let least = Number.POSITIVE_INFINITY
     for (let at = 0; at < this.#used.length; at++) {
@@ -99,7 +99,7 @@ export class WholeKey {
     return Math.max(...waitsMs)
   }
 
-  /** Whether the counts have tokens that the grant did not have. */
+  /** Whether the counts have tokens that the update did not have. */
   isOutdated(counted: readonly number[]): boolean {
     return counted.some((tokens, at) => {
       return tokens - (this.#excess[at] as number) - (this.#used[at] as number) >= 1 / 2

@@ -38,7 +38,7 @@ interface KnownBucket {
   /** Its limits, and when and in which book they were found. */
   found: BucketLimits
   foundMs: number
-  /** The keys get their use from former counters. A grant before that would be too large. */
+  /** The keys get their use from former counters. An update before that would be too large. */
   carrying?: Promise<unknown> | undefined
   book: RuleBook
   warnings: readonly string[]
@@ -56,7 +56,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   readonly #stream: QuotaStream
   readonly #onClose: (closed: StreamQuotas) => void
   readonly #buckets = new Map<string, KnownBucket>()
-  readonly #granted = new Set<KnownBucket>()
+  readonly #issued = new Set<KnownBucket>()
   /** About the last bucket that is not UTF-8. Envoy keeps such a bucket until it ends. */
   #rawBytesWarning: string | undefined
 
@@ -82,7 +82,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
     const nowMs = this.#dependencies.driver.timeMs()
     for (const { quota } of this.#buckets.values()) quota.close(nowMs)
     this.#buckets.clear()
-    this.#granted.clear()
+    this.#issued.clear()
     this.#onClose(this)
   }
 
@@ -93,7 +93,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
       return keys.flatMap(({ name: rule, key }, at) => {
         // A rule with limits per region has a second allotment, which is not listed.
         if (keys[at - 1]?.name === rule) return []
-        const share = (bucket.allotments[at]?.grant?.share ?? 0) / WHOLE_SHARE
+        const share = (bucket.allotments[at]?.update?.share ?? 0) / WHOLE_SHARE
         return { rule, key, share, gateway: this.address, ...bucket.assigned, allowed, denied }
       })
     })
@@ -164,7 +164,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   #open(name: string, domain: string, id: BucketId, nowMs: number): KnownBucket | undefined {
     if (this.#buckets.size >= ALLOTMENTS_MAX) return undefined
     const { core, driver, metrics } = this.#dependencies
-    const onGrant = (followedMs: number | undefined) => {
+    const onUpdate = (followedMs: number | undefined) => {
       if (followedMs !== undefined) metrics.observeFollowed(followedMs / SECOND_MS)
       this.#assignSoon(known)
     }
@@ -172,7 +172,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
       name,
       domain,
       id,
-      quota: new EnvoyQuota(core, { onGrant }, nowMs),
+      quota: new EnvoyQuota(core, { onUpdate }, nowMs),
       found: { limits: 'allow', matched: [], shadowed: [] },
       foundMs: nowMs,
       book: driver.book,
@@ -207,14 +207,14 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
   }
 
   /**
-   * One frame brings the grants of many buckets. Waiting for a microtask sends their assignments
+   * One frame brings the updates of many buckets. Waiting for a microtask sends their assignments
    * together.
    */
   #assignSoon(known: KnownBucket): void {
-    if (this.#granted.add(known).size > 1) return
+    if (this.#issued.add(known).size > 1) return
     queueMicrotask(() => {
-      this.#assign(this.#granted)
-      this.#granted.clear()
+      this.#assign(this.#issued)
+      this.#issued.clear()
     })
   }
 
@@ -227,7 +227,7 @@ export class StreamQuotas implements QuotaSession, QuotaStreamView {
 
   #takeActions(known: KnownBucket, nowMs: number): BucketAction[] {
     const { name, id, quota } = known
-    // The last grants of a bucket can arrive after its end.
+    // The last updates of a bucket can arrive after its end.
     if (this.#buckets.get(name) !== known) return []
     const actions = quota.takeActions(nowMs)
     if (quota.end !== undefined) this.#buckets.delete(name)

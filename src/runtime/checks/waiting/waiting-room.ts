@@ -2,12 +2,16 @@ import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../../core/limiter/policy.ts'
 import { combineRules, enforcedAnswer } from '../../../rules/evaluation/combined-answer.ts'
-import type { CheckGroup, Verdict, VerdictOptions } from '../../../rules/evaluation/evaluator.ts'
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
+import type {
+  CheckGroup,
+  Verdict,
+  VerdictOptions,
+} from '../../../rules/evaluation/verdict-maker.ts'
 import type { ClusterQueries } from '../../cluster/cluster-queries.ts'
 import type { Driver } from '../../driver.ts'
-import { KeyQueue, type Place } from './key-queue.ts'
 import { OldestWaiters } from './oldest-waiters.ts'
+import { type Place, WaitingLine } from './waiting-line.ts'
 
 /** Further checks are refused instead of held. */
 export const KEY_WAITERS_MAX = 1_000
@@ -84,7 +88,7 @@ interface Obstacles {
  */
 export class WaitingRoom {
   readonly #driver: Driver
-  readonly #queues = new Map<string, KeyQueue>()
+  readonly #queues = new Map<string, WaitingLine>()
   readonly #waiters = new Set<Waiter>()
   readonly #otherNodes: OldestWaiters
   #lastOrder = 0
@@ -321,7 +325,7 @@ export class WaitingRoom {
     if (this.#isClosed) return false
     if (isNew && this.#waiters.size > WAITERS_MAX) return false
     for (const key of keys) {
-      const queue = this.#queues.get(key.id) ?? new KeyQueue()
+      const queue = this.#queues.get(key.id) ?? new WaitingLine()
       const known = places.get(key.id)?.place
       if (known !== undefined) {
         queue.hold(known)

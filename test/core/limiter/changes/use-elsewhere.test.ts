@@ -300,7 +300,7 @@ test('leased tokens may have been used until their lease ends, whatever limits a
   take(limiter, undefined, 1, NOW_MS)
   const state = stateFor(limiter)
   const request = { tokens: 40, forMs: 100, tokensMin: 1, members: 1 }
-  expect(state.grantLease(state.hash('key'), request, NOW_MS)).toEqual({ tokens: 40, forMs: 100 })
+  expect(state.issueLease(state.hash('key'), request, NOW_MS)).toEqual({ tokens: 40, forMs: 100 })
   expect(take(limiter, [policyOf(100, SECOND_MS, 18)], 0, NOW_MS + 120)).toBeLessThanOrEqual(2)
 })
 

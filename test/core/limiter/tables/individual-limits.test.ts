@@ -273,7 +273,7 @@ test.each([
   take(limiter, limits, 10)
   const state = stateFor(limiter, limits)
   const lease = { tokens: 20, forMs: 200, tokensMin: 1, members: 2 }
-  expect(state.grantLease(state.hash('key'), lease, NOW_MS)?.tokens).toBe(20)
+  expect(state.issueLease(state.hash('key'), lease, NOW_MS)?.tokens).toBe(20)
   take(limiter, [policyOf(100, 1_000 * MINUTE_MS, 100)], 0)
   for (let sweeps = 0; sweeps < 3; sweeps++) limiter.sweep(256, NOW_MS + 300)
   expect(take(limiter, limits, 0, NOW_MS + 300)).toBe(70)

@@ -144,7 +144,7 @@ describe('the owner takes the allotments back', () => {
     expect(cluster.check(n4, { key, cost: 80 }).allowed).toBe(true)
   })
 
-  test('for checks that wait for a slot, and grants none until the slots have passed', () => {
+  test('for checks that wait for a slot, and issues none until the slots have passed', () => {
     const cluster = regionalCluster(leased(FAST), {}, [SLOTS_RULE])
     const key = keyOfFirst(cluster)
     flood(cluster, key, 2_000)

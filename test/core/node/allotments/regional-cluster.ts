@@ -12,7 +12,7 @@ export function described(more: Partial<NodeDescription> = {}): NodeDescription 
   return { rules: 'equal', gossipIntervalMs: 500, fanout: 3, ...more }
 }
 
-/** `n1` and `n2` are in one region, `n3` and `n4` in another. Owners grant allotments already. */
+/** `n1` and `n2` are in one region, `n3` and `n4` in another. Owners issue allotments already. */
 export function regionalCluster(
   rule: Rule,
   replaced: Readonly<Record<string, NodeDescription>> = {},

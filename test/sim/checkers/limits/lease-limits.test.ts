@@ -5,10 +5,10 @@ import { n1, n2 } from '../../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../../support/core/policies.ts'
 import { type Stage, stage } from '../stage.ts'
 
-/** Records a lease that n1 grants to n2. */
-function grant({ world }: Stage, cost: number, forMs = 100, limits?: LimitPolicy[]): void {
+/** Records a lease that n1 issues to n2. */
+function issue({ world }: Stage, cost: number, forMs = 100, limits?: LimitPolicy[]): void {
   const key = world.keyHashHex('demo', 'hot')
-  const lease = { type: 'granted', to: n2, forMs } as const
+  const lease = { type: 'issued', to: n2, forMs } as const
   world.ledger.record({ atMs: world.nowMs, node: n1, rule: 'demo', key, cost, lease, limits })
 }
 
@@ -23,9 +23,9 @@ const quiet = { workload: [] }
 describe('the lease oracle (26)', () => {
   test('accepts leases that are respected', () => {
     const scene = stage(leaseLimits, quiet)
-    grant(scene, 20)
+    issue(scene, 20)
     scene.run(50)
-    grant(scene, 20)
+    issue(scene, 20)
     spend(scene, 25)
     scene.run(60)
     spend(scene, 15)
@@ -34,7 +34,7 @@ describe('the lease oracle (26)', () => {
 
   test('reports more spent than leased tokens', () => {
     const scene = stage(leaseLimits, quiet)
-    grant(scene, 20)
+    issue(scene, 20)
     spend(scene, 21)
     expect(scene.found).toHaveLength(1)
   })
@@ -50,7 +50,7 @@ describe('the lease oracle (26)', () => {
         ...quiet,
         rules: [{ name: 'demo', limits: limitsOf(100) }],
       })
-      grant(scene, 20, 100, limitsOf(count))
+      issue(scene, 20, 100, limitsOf(count))
       spend(scene, 1)
       expect(scene.found).toHaveLength(reports)
     },
@@ -58,7 +58,7 @@ describe('the lease oracle (26)', () => {
 
   test('reports an expired lease that is spent', () => {
     const scene = stage(leaseLimits, quiet)
-    grant(scene, 20)
+    issue(scene, 20)
     scene.run(100)
     spend(scene, 1)
     expect(scene.found).toHaveLength(1)
@@ -66,9 +66,9 @@ describe('the lease oracle (26)', () => {
 
   test('reports leases that last too long or exceed half of the burst', () => {
     const scene = stage(leaseLimits, quiet)
-    grant(scene, 20, 101)
+    issue(scene, 20, 101)
     expect(scene.found).toHaveLength(1)
-    grant(scene, 31)
+    issue(scene, 31)
     expect(scene.found).toHaveLength(2)
   })
 
@@ -76,7 +76,7 @@ describe('the lease oracle (26)', () => {
     const limit = limitBy(ALIGNED, 100, 1_000)
     const scene = stage(leaseLimits, { ...quiet, rules: [{ name: 'demo', limits: [limit] }] })
     scene.run(950 - (scene.world.nowMs % 1_000))
-    grant(scene, 20)
+    issue(scene, 20)
     scene.run(40)
     spend(scene, 1)
     expect(scene.found).toEqual([])
@@ -85,9 +85,9 @@ describe('the lease oracle (26)', () => {
     expect(scene.found).toHaveLength(1)
   })
 
-  test('reports a lease that was granted before its holder restarted', () => {
+  test('reports a lease that was issued before its holder restarted', () => {
     const scene = stage(leaseLimits, quiet)
-    grant(scene, 20)
+    issue(scene, 20)
     scene.world.kill(n2)
     scene.world.restart(n2)
     spend(scene, 1)

@@ -17,7 +17,7 @@ export function bucketWith(...texts: readonly string[]): BucketId {
   })
 }
 
-/** A node in this process that grants shares at once. The caller closes `node`. */
+/** A node in this process that issues shares at once. The caller closes `node`. */
 export async function startQuotaNode(options: NodeOptions) {
   const clock = new PatientClock()
   const node = await createNode({ ...SMALL_TABLES, name: 'solo', clock, ...options })

@@ -4,7 +4,7 @@ import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import type { LimitPolicy } from './policy.ts'
 import { SELF } from './store/actor-table.ts'
-import { lastExpiryMs } from './store/granted-leases.ts'
+import { lastExpiryMs } from './store/issued-leases.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
 
@@ -49,7 +49,7 @@ export function isDivisible({ burst, algorithm }: LimitPolicy): boolean {
 
 /** All automatic leases of a key have at most this share of its burst ... */
 const AUTOMATIC_BURST_SHARE = 0.1
-/** ... and are only granted while this share is free. */
+/** ... and are only issued while this share is free. */
 const AUTOMATIC_ROOM_SHARE = 0.5
 
 /** They also have at most what refills in this time, so that unused tokens are soon back. */
@@ -80,12 +80,12 @@ export interface LeaseRequest {
 }
 
 /**
- * Grants a lease of a key that this node decides by its full limits and has just admitted tokens
+ * Issues a lease of a key that this node decides by its full limits and has just admitted tokens
  * of. Each member may get an equal part of half the remaining room:
  *
  *     tokens ≤ room / (2·members)        leased, including this lease ≤ (room + leased before) / 2 ≤ B/2
  */
-export function grantLease(
+export function issueLease(
   store: KeyStore,
   { hi, lo }: KeyHash,
   request: LeaseRequest,
@@ -95,7 +95,7 @@ export function grantLease(
   if (key === NO_ROW || store.table.findActorRow(key, SELF) === NO_ROW) return undefined
   const hasFullLimit =
     store.table.hasFlag(key, ACTING) && !store.table.hasFlag(key, PARTITION_MULTIPLIED)
-  if (!hasFullLimit || !store.grantedLeases.hasRoom(key)) return undefined
+  if (!hasFullLimit || !store.issuedLeases.hasRoom(key)) return undefined
   const forMs = store.limits.reduce((least, limit) => {
     return Math.min(least, leaseDurationMs(limit, request.forMs, nowMs))
   }, request.forMs)
@@ -104,7 +104,7 @@ export function grantLease(
   if (forMs <= 0 || tokens < request.tokensMin) return undefined
   const levels = store.levels(key, nowMs)
   store.recordAdmission(key, tokens, nowMs)
-  store.grantedLeases.add(key, tokens, nowMs + forMs)
+  store.issuedLeases.add(key, tokens, nowMs + forMs)
   for (const [index, { drainPerMs, tokenUnits }] of store.limits.entries()) {
     if (drainPerMs > 0) continue
     store.setLevel(key, index, (levels[index] as number) + tokens * tokenUnits, nowMs)
@@ -131,7 +131,7 @@ function leasableTokens(
   nowMs: number,
 ): number {
   const levels = store.levels(key, nowMs)
-  const leased = store.grantedLeases.tokens(key)
+  const leased = store.issuedLeases.tokens(key)
   return store.limits.reduce((least, limit, index) => {
     const room = (limit.capacityUnits - (levels[index] as number)) / limit.tokenUnits
     const most = Math.floor(Math.min(least, room / (2 * request.members), (room - leased) / 2))

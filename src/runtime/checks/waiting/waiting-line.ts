@@ -13,7 +13,7 @@ export interface Place {
 }
 
 /** The checks of this node that wait for one key, in the order of their arrival. */
-export class KeyQueue {
+export class WaitingLine {
   readonly #places: Place[] = []
   /** How many of the first checks are being decided together, and their cost; see `release`. */
   #released = 0

@@ -66,7 +66,7 @@ export interface Verdict {
   undo(): void
 }
 
-export interface EvaluatorDependencies {
+export interface VerdictMakerDependencies {
   readonly book: Pick<RuleBook, 'consequences' | 'coreRules' | 'regionCounters'>
   readonly backend: LimiterBackend
   /** Returns the rejection that `backend.check` would return. */
@@ -93,11 +93,11 @@ interface Trial {
  * The steps of a round take their tokens at the same time. If one refuses, the others give them back.
  * `StepOrder` chooses the rounds so that other checks do not miss these tokens meanwhile.
  */
-export class Evaluator {
-  readonly #dependencies: EvaluatorDependencies
+export class VerdictMaker {
+  readonly #dependencies: VerdictMakerDependencies
   readonly #openCosts = new OpenCosts()
 
-  constructor(dependencies: EvaluatorDependencies) {
+  constructor(dependencies: VerdictMakerDependencies) {
     this.#dependencies = dependencies
   }
 

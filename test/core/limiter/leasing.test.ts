@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { meterOf } from '../../../sim/checkers/model/meter.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
 import type { Algorithm, LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/granted-leases.ts'
+import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/issued-leases.ts'
 import {
   adjust,
   check,
@@ -33,7 +33,7 @@ function limiterWithLeases(...limits: readonly LimitPolicy[]): Limiter {
 function leaseOf(limiter: Limiter, tokens: number, atMs: number, members = 2, key = 'key') {
   const state = stateOf(limiter)
   const request = { tokens, forMs: FOR_MS, tokensMin: 5, members }
-  return state.grantLease(state.hash(key), request, atMs)
+  return state.issueLease(state.hash(key), request, atMs)
 }
 
 const window = (algorithm: Algorithm) => limitBy(algorithm, 100, 2_000)
@@ -46,7 +46,7 @@ const LEASABLE: readonly (readonly [string, LimitPolicy])[] = [
 ]
 
 describe('a lease', () => {
-  test('counts as admitted when it is granted', () => {
+  test('counts as admitted when it is issued', () => {
     const limiter = limiterWithLeases(policyOf(1, 3_600_000, 100))
     check(limiter, 1, NOW_MS)
     expect(leaseOf(limiter, 20, NOW_MS)).toEqual({ tokens: 20, forMs: FOR_MS })
@@ -107,7 +107,7 @@ describe('a lease', () => {
 })
 
 describe('no lease', () => {
-  test('is granted for too few tokens, nor for a key without admissions', () => {
+  test('is issued for too few tokens, nor for a key without admissions', () => {
     const limiter = limiterWithLeases(policyOf(1, 3_600_000, 100))
     expect(leaseOf(limiter, 20, NOW_MS)).toBeUndefined()
     check(limiter, 85, NOW_MS)
@@ -119,7 +119,7 @@ describe('no lease', () => {
     ['a leaky bucket', { ...policyOf(100, 1_000, 100), algorithm: LEAKY }],
     ['permits', window(CONCURRENCY)],
     ['a window from the first hit', window(FIRST_HIT)],
-  ] as const)('is granted for %s, nor for a rule with such a limit', (_, policy) => {
+  ] as const)('is issued for %s, nor for a rule with such a limit', (_, policy) => {
     for (const limits of [[policy], [policyOf(100, 1_000, 100), policy]]) {
       const limiter = limiterWithLeases(...limits)
       check(limiter, 1, NOW_MS)
@@ -127,13 +127,13 @@ describe('no lease', () => {
     }
   })
 
-  test('is granted for a rule that does not allow leases', () => {
+  test('is issued for a rule that does not allow leases', () => {
     const limiter = limiterOf([{ name: 'rule', limits: [policyOf(100, 1_000, 100)] }])
     check(limiter, 1, NOW_MS)
     expect(leaseOf(limiter, 20, NOW_MS)).toBeUndefined()
   })
 
-  test('is granted while only a share of the limit is enforced', () => {
+  test('is issued while only a share of the limit is enforced', () => {
     const limiter = limiterWithLeases(policyOf(100, 1_000, 100))
     const state = stateOf(limiter)
     const share = { type: 'share', share: { reached: 1, members: 2 } } as const
@@ -141,7 +141,7 @@ describe('no lease', () => {
     expect(leaseOf(limiter, 20, NOW_MS)).toBeUndefined()
   })
 
-  test('is granted for more keys than the maximum', () => {
+  test('is issued for more keys than the maximum', () => {
     const limiter = limiterWithLeases(policyOf(100, 1_000, 100))
     for (let key = 0; key <= LEASED_KEYS_MAX; key++) {
       check(limiter, 1, NOW_MS, `key ${key}`)

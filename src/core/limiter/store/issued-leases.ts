@@ -23,10 +23,10 @@ export function lastExpiryMs(endMs: number): number {
 }
 
 /**
- * Leases that a decider has granted to other nodes, by key, until they expire. The decider does not
+ * Leases that a decider has issued to other nodes, by key, until they expire. The decider does not
  * know when a leased token is used: it may be at any time until then.
  */
-export class GrantedLeases {
+export class IssuedLeases {
   readonly #pools = new Map<number, LeasePool[]>()
 
   get keyCount(): number {
@@ -60,7 +60,7 @@ export class GrantedLeases {
 
   /**
    * With a bucket that drains, leased tokens are in use in addition to the bucket's level, and do
-   * not drain (see `lease-grant.ts`). With windows, the bucket already contains them.
+   * not drain (see `leasing.ts`). With windows, the bucket already contains them.
    */
   leasedUnits(store: LeaseStore, key: number, index: number, nowMs: number): number {
     if (this.#pools.size === 0) return 0
@@ -133,7 +133,7 @@ export class GrantedLeases {
     for (const key of this.#pools.keys()) this.expire(store.ofKey(key), key, nowMs)
   }
 
-  /** Ends all leases of the key now, because no lease was granted for its new limits. */
+  /** Ends all leases of the key now, because no lease was issued for its new limits. */
   expireNow(store: LeaseStore, key: number, nowMs: number): void {
     this.expire(store, key, nowMs)
     const tokens = this.tokens(key)
