@@ -288,6 +288,7 @@ export class Driver implements LimiterBackend {
       const timer = this.#tickTimer
       const endsRest = timer.isResting && this.core.replica.isBusy(this.timeMs())
       if (timer.isAsleep && (endsRest || this.core.limiter.flushRequested)) this.#planTick()
+      if (this.core.allotments.hasUrgentMessages) this.flushSoon()
       return outcome
     }
     this.flushSoon()

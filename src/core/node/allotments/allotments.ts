@@ -107,6 +107,11 @@ export class Allotments implements AllotmentHandler {
     return this.#held.size
   }
 
+  /** Whether `flush` has counts, recalls or reports that must not wait for the next tick. */
+  get hasUrgentMessages(): boolean {
+    return this.#withUrgentCounts.length + this.#recalls.size + this.#urgent.length > 0
+  }
+
   /** Asks for the allotment and renews it from now on. False if this node holds too many. */
   hold(allotment: HeldAllotment): boolean {
     if (this.#held.size >= ALLOTMENTS_MAX) return false
@@ -360,7 +365,8 @@ export class Allotments implements AllotmentHandler {
    * collected for `IDLE_TICK_MS`, so that they share frames.
    */
   flush(nowMs: number): void {
-    if (this.#held.size + this.ledger.keyCount + this.#requests.size === 0) return
+    const isUnused = this.#held.size + this.ledger.keyCount + this.#requests.size === 0
+    if (isUnused && !this.hasUrgentMessages) return
     if (this.#recalls.size > 0) this.#sendRecalls()
     if (this.#withUrgentCounts.length > 0) this.#sendUrgentCounts(nowMs)
     const isRenewal = Math.abs(nowMs - this.#renewedMs) >= IDLE_TICK_MS
