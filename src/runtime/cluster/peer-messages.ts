@@ -34,14 +34,12 @@ export class PeerMessages {
 
   send(outbound: OutboundMessage): void {
     const { transport, peerMetadata, metrics } = this.#dependencies
-    if (outbound.type === 'send') {
-      const version = peerMetadata.protocolVersion(outbound.to)
-      transport.send(outbound.to, this.#encoder.encode(outbound.message, version))
-    } else {
-      const frame = this.#encoder.encode(outbound.message, OLDEST_PROTOCOL_VERSION)
-      transport.broadcast(frame)
-      metrics.countGossip('sent', frame.length)
-    }
+    const isDirect = outbound.type === 'send'
+    const version = isDirect ? peerMetadata.protocolVersion(outbound.to) : OLDEST_PROTOCOL_VERSION
+    const frame = this.#encoder.encode(outbound.message, version)
+    if (isDirect) transport.send(outbound.to, frame)
+    else transport.broadcast(frame)
+    if (outbound.message.type === 'gossip') metrics.countGossip('sent', frame.length)
   }
 
   /** Returns undefined if the frame contains no message for the core. */
