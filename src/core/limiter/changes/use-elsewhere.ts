@@ -1,6 +1,5 @@
 import { owedTokens } from '../../../../crdt/fold.ts'
 import {
-  COUNT_MAX,
   oldestLive,
   type SlicedCounters,
   type SlicedTokens,
@@ -118,8 +117,7 @@ function debtSourceIndex(
 ): number | undefined {
   if (reader.drainPerMs === 0 || !hasDebts(place)) return undefined
   const { store, row } = place
-  const areLimitsUnknown = store.limits.every(({ policy }) => policy.burst === COUNT_MAX)
-  if (!areLimitsUnknown) return sourceIndexAmong(reader, store.limits, isBucket)
+  if (!store.hasUnknownLimits) return sourceIndexAmong(reader, store.limits, isBucket)
   const debts = store.limits.map((_, index) => store.owedCount(row, index, nowMs))
   const largest = Math.max(...debts)
   return debts[source] === largest ? source : debts.indexOf(largest)
