@@ -167,3 +167,19 @@ test('the tables of a missing rule go when its counts have expired, those of a f
   await cluster.pause(10_000)
   expect(missing()).toEqual([])
 })
+
+test.each(['10/month', '10/d'])(
+  'a rule with %s keeps its counts if it is missing again right after its return',
+  async (rate) => {
+    const renamed = rulesOf(rate, {}, 'apj')
+    const cluster = await MemoryCluster.startWithDisks(2, rulesOf(rate))
+    await use(cluster, 7)
+    // After this restart the nodes have the counts without their limits, in a table of their own.
+    await deliverToAll(cluster, renamed, 'disk')
+    await cluster.reload(rulesOf(rate))
+    await cluster.reload(renamed)
+    await cluster.pause(12_000)
+    await cluster.reload(rulesOf(rate))
+    expect(await use(cluster, 1)).toBe(8)
+  },
+)

@@ -2,6 +2,7 @@ import { COUNTERS_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
 import { withInternalRules } from '../../core/limiter/adjustments/settlement.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
+import type { KeyStore } from '../../core/limiter/store/key-store.ts'
 import { mayBeSlow } from '../../core/limiter/tables/persisted-rules.ts'
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
@@ -120,8 +121,8 @@ function missingCounter({ name, limits, regions, hasUnknownLimits }: Rule): Rule
   }
 }
 
-function hasSlowKeys({ store }: RuleState): boolean {
-  return store.ruleTables.some(({ table, limits }) => {
+function hasSlowKeys(counter: RuleState): boolean {
+  return storesOf(counter).some(({ table, limits }) => {
     return table.keyCount > 0 && limits.some(({ sliceMs }) => mayBeSlow(sliceMs))
   })
 }
@@ -130,6 +131,10 @@ export function countersOf(limiter: Limiter): RuleState[] {
   return limiter.rules.filter(({ rule }) => !rule.isInternal)
 }
 
-export function hasKeys({ store, tables }: RuleState): boolean {
-  return tables?.isCopying || store.ruleTables.some(({ table }) => table.keyCount > 0)
+export function hasKeys(counter: RuleState): boolean {
+  return storesOf(counter).some(({ table }) => table.keyCount > 0)
+}
+
+function storesOf({ store, tables }: RuleState): readonly KeyStore[] {
+  return tables?.stores ?? store.ruleTables
 }

@@ -60,9 +60,9 @@ export interface KeyTables {
   storeOf(key: KeyHash): KeyStore | undefined
   /** The key in all tables except that of `store`. */
   otherRows(store: KeyStore, key: KeyHash): readonly TableRow[]
-  /** Whether keys still wait in a replaced table, where `otherRows` does not see them. */
-  readonly isCopying: boolean
-  /** Moves the key out of such tables. */
+  /** All tables that may have keys. That includes replaced ones, which `otherRows` does not see. */
+  readonly stores: readonly KeyStore[]
+  /** Moves the key out of replaced tables. */
   completeCopy(key: KeyHash, nowMs: number): void
 }
 

@@ -305,12 +305,8 @@ export class RuleTables implements KeyTables {
     return policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
   }
 
-  get isCopying(): boolean {
-    return this.#copied.size > 0
-  }
-
   completeCopy(key: KeyHash, nowMs: number): void {
-    if (this.isCopying) this.#copied.copyKey(key, nowMs)
+    if (this.#copied.size > 0) this.#copied.copyKey(key, nowMs)
   }
 
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
