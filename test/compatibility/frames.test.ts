@@ -50,7 +50,8 @@ describe.each(RELEASES)('a frame of release %s', (release) => {
 
   test('keeps the number of its kind', () => {
     const versionAndKind = full.map((message) => {
-      return frameOf(message, protocolVersion).slice(2, 6)
+      // The header of an array has one byte, or three from 16 items on.
+      return /^(?:9.|dc.{4})(.{4})/.exec(frameOf(message, protocolVersion))?.[1]
     })
     expect(versionAndKind).toEqual(full.map((_, kind) => hex(protocolVersion) + hex(kind)))
   })

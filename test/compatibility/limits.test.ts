@@ -63,7 +63,7 @@ describe.each(LATER_RELEASES)('the data directory of release %s', (release) => {
   beforeAll(async () => {
     const snapshotFile = copyOf(release, 'snapshot.bin')
     node = await start(release, { snapshotFile, limitsFile: copyOf(release, 'limits.log') })
-  }, 30_000)
+  })
 
   test('has the limits that were set', async () => {
     const { limits } = await read(node, PATH)

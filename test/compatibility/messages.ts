@@ -487,6 +487,66 @@ const KEY_FETCH: readonly Message[] = [
   { type: 'key-sent', key: FETCHED_KEY },
 ]
 
+/** The fields that release 0.6.0 adds. */
+function withDoubtsAndEndedPeriods(message: Message): Message {
+  switch (message.type) {
+    case 'membership-sync': {
+      const absences = message.absences ?? []
+      const doubted = absences.map((one) => ({
+        ...one,
+        evidence: [],
+        doubtedEvidence: one.evidence,
+      }))
+      return { ...message, absences: [...absences, ...doubted] }
+    }
+    case 'reply': {
+      const previous = { used: 281, startMs: 1_764_000_000_282, endMs: 1_765_000_000_283 }
+      const usage = [
+        { used: 284, renewsMs: 1_766_000_000_285 },
+        { used: 286, renewsMs: 1_766_000_000_287, previous },
+      ]
+      const first = message.decisions[0] as ForwardedDecision
+      return { ...message, decisions: [...message.decisions, { ...first, usage }] }
+    }
+    case 'settings':
+      return { ...message, release: '0.6.0', isDraining: true }
+    default:
+      return message
+  }
+}
+
+const OVERSHOOT_SYNC = {
+  type: 'overshoot-sync',
+  sentMs: 1_766_000_000_291,
+  incarnation: 1_766_000_000_292 * 4_096,
+  receiverIncarnation: 1_766_000_000_293 * 4_096,
+  terms: 0x8000_0294,
+  epoch: 295,
+  receiverEpoch: 296,
+  stage: 'reporting',
+  reports: [undefined, 20, 1_763_596_800_000].map((billingDay, at) => {
+    return { ...FETCHED_KEY, id: 297 + at, cost: 300, ageMs: 301, billingDay }
+  }),
+  completedId: 302,
+  acknowledgedId: 305,
+  returnedIds: [303, 304],
+  isNewList: true,
+  nearKeys: [306, 2 ** 52 + 307],
+  farKeys: [308],
+} satisfies Message
+
+const LATER_STAGES = (['settled', 'granting', 'left'] as const).map((stage): Message => {
+  return { ...OVERSHOOT_SYNC, stage, reports: [], isNewList: false }
+})
+
+const ONLY_DRAINING: Message = { ...WITHOUT_REGION, isDraining: true }
+
+/** Since release 0.6.0, a hand-over has ids that no round of digests has. */
+const NUMBERED_HAND_OVER: readonly Message[] = [
+  { type: 'hand-over-sent', id: 2 ** 40, extent: 'all' },
+  { type: 'hand-over-confirmed', id: 2 ** 40 },
+]
+
 /** The messages of a release, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
@@ -501,8 +561,11 @@ export function messagesOf(release: string): {
   const withSettlements = withRegions.map(withSettlementsAndLimitsIds)
   const withRecalls = [...lean, WITHOUT_REGION, RECALLS]
   if (release === '0.4.0') return { full: withSettlements, lean: withRecalls }
+  const withFleets = withSettlements.map(withFleetsAndPlans)
+  const withHandOver = [...withRecalls, ONLY_ZONE, ...HAND_OVER, ...KEY_FETCH]
+  if (release === '0.5.0') return { full: withFleets, lean: withHandOver }
   return {
-    full: withSettlements.map(withFleetsAndPlans),
-    lean: [...withRecalls, ONLY_ZONE, ...HAND_OVER, ...KEY_FETCH],
+    full: [...withFleets.map(withDoubtsAndEndedPeriods), OVERSHOOT_SYNC],
+    lean: [...withHandOver, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER],
   }
 }

@@ -17,7 +17,7 @@ test(`nodes ask and report everything that those of release ${release} do`, {
 }, async () => {
   const { json, pathOf } = samplesOf(release)
   const released = json<readonly Exchange[]>('questions.json')
-  expect(new Set(released.map(([subject]) => subject)).size).toBeGreaterThanOrEqual(22)
+  expect(new Set(released.map(([subject]) => subject)).size).toBeGreaterThanOrEqual(23)
   const missingIn = (exchanges: readonly Exchange[]) => {
     const facts = factsOf(exchanges)
     return factsOf(released).filter((fact) => isCertain(fact) && !facts.includes(fact))

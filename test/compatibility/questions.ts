@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { backupOf, restore } from './backup-requests.ts'
 import { createNode, type WeirNode, watchLinks } from './frozen.ts'
-import { CUSTOMER, FIRST_MS, LIMIT_BESIDE_TIER } from './scenario.ts'
+import { CUSTOMER, FIRST_MS, LIMIT_BESIDE_TIER, SENT_LIMITS } from './scenario.ts'
 
 /** What a node has asked another one, and what that has reported. */
 export type Exchange = readonly [subject: string, question: unknown, report: unknown]
@@ -17,6 +17,7 @@ const URLS = [
   '/api/v1/overview?seconds=5',
   '/api/v1/quotas?rule=hourly&key=alice',
   '/api/v1/debug?rule=billed&key=acme',
+  '/api/v1/debug?rule=per-plan&key=alice',
   '/api/v1/refusals?rule=hourly',
   '/api/v1/status',
   '/api/v1/top?rule=hourly',
@@ -82,6 +83,7 @@ async function use(node: WeirNode): Promise<void> {
   await node.check({ rule: 'worldwide', key: 'alice', cost: 1 })
   await node.check({ rule: 'hourly', key: 'alice', cost: 20 })
   await node.check({ ...CUSTOMER, cost: 1 })
+  await node.check({ rule: 'per-plan', key: 'alice', cost: 1, limits: SENT_LIMITS })
   await post('/api/v1/adaptive-limits', { rule: 'shop', order: 'freeze', for: '30m' })
   await post('/api/v1/cluster/forget', { node: 'gone' })
   // This key has no counts, so the node looks for similar ones.

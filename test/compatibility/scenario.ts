@@ -139,6 +139,12 @@ rules:
     tier_default: trial
     tiers_count: together
     billing_day: "{descriptor.since}"
+  - name: tolerant
+    limits: [{ rate: 1000/month }]
+    overshoot: 11
+  - name: tolerant-share
+    limits: [{ rate: 100/m }]
+    overshoot: 10%
 overrides:
   - { rule: monthly, key: vip, limits: [{ rate: 2000/month }] }
   - { rule: office, key: 192.0.2.0/28, limits: [{ rate: 0/d }], expires: 2038-12-31 }
@@ -180,6 +186,27 @@ export const CUSTOMER = {
 }
 /** What that customer has used, by the form in which a node stores it. */
 export const CUSTOMER_USE = { restored: 7, summarised: 32, reserved: 10 }
+
+/** What the key `dated` has used of the rule `monthly`. `FIRST_MS` is on a Thursday. */
+export const DATED_USE = {
+  lastMonth: { daysAgo: 20, cost: 400 },
+  lastWeek: { daysAgo: 7, cost: 100 },
+  thisWeek: { daysAgo: 2, cost: 20 },
+  today: { daysAgo: 0, cost: 3 },
+} as const
+
+/** Both are for one key. The second one is revoked. */
+export const GRANTS = [
+  { rule: 'monthly', key: 'buyer', id: 'order-1', amount: 50 },
+  { rule: 'monthly', key: 'buyer', id: 'order-2', amount: 7 },
+] as const
+
+/** A key and a pattern get these limits in this order. Each interrupts the one before. */
+export const ENDING_LIMITS = ['acme', 'team-*'].flatMap((key) => [
+  { rule: 'monthly', key, limits: [{ rate: '50/month' }] },
+  { rule: 'monthly', key, limits: [{ rate: '80/month' }], expires: '2026-01-15T16:00:00Z' },
+  { rule: 'monthly', key, limits: [{ rate: '0/s' }], expires: '2026-01-15T14:00:00Z' },
+])
 
 /** Three days before the others, a node stores usage. Its minutes are later added up to hours. */
 export const EARLIER_MS = FIRST_MS - 3 * 86_400_000

@@ -31,8 +31,11 @@ import {
   CLUSTER_NAME,
   CUSTOMER,
   CUSTOMER_USE,
+  DATED_USE,
   EARLIER_MS,
+  ENDING_LIMITS,
   FIRST_MS,
+  GRANTS,
   HASHED_LIMIT,
   KEYS,
   LIMIT_BESIDE_TIER,
@@ -55,7 +58,7 @@ const QUESTIONS_MS = 50_000
  * Writes samples of everything that a release freezes:
  *
  *     npm run build && npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.6.0
+ *     node dist/test/compatibility/write-samples.js 0.7.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -65,7 +68,7 @@ const QUESTIONS_MS = 50_000
  */
 const [release = ''] = process.argv.slice(2)
 if (!/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.6.0')
+  throw new Error('name the release, as in: write-samples.js 0.7.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -95,6 +98,7 @@ async function writeAll(): Promise<void> {
   await writeAdjustedCounts()
   await writeKeyring()
   await writeSummaries()
+  await writeQuotas()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -299,6 +303,30 @@ async function writeSummaries(): Promise<void> {
   await write('cluster.backup', await backupOf(last))
   await last.close()
   await write('summarised-snapshot.bin', await readFile(snapshotFile))
+}
+
+/** A node stores counts of several days, grants, and limits that end, and writes a backup of them. */
+async function writeQuotas(): Promise<void> {
+  const files = { snapshotFile: join(scratch, 'quotas'), limitsFile: join(scratch, 'quotas.log') }
+  const start = (nowMs: number) =>
+    createNode({ ...files, rules: join(folder, 'rules.yaml'), clock: { nowMs: () => nowMs } })
+  for (const { daysAgo, cost } of Object.values(DATED_USE)) {
+    const node = await start(FIRST_MS - daysAgo * 86_400_000)
+    await node.check({ rule: 'monthly', key: 'dated', cost })
+    await node.close()
+  }
+  const node = await start(SECOND_MS)
+  for (const limit of ENDING_LIMITS) await send(node, '/api/v1/rate-limits', limit)
+  for (const grant of GRANTS) await send(node, '/api/v1/grants', grant)
+  await send(node, '/api/v1/grants/revoke', { ...GRANTS[1], amount: undefined })
+  for (const format of ['ndjson', 'csv']) {
+    const { payload } = await node.admin.inject(`/api/v1/rate-limits/export?format=${format}`)
+    await write(`quota-limits.${format}`, payload)
+  }
+  await write('quota.backup', await backupOf(node))
+  await node.close()
+  await write('quota-snapshot.bin', await readFile(files.snapshotFile))
+  await write('quota-limits.log', await readFile(files.limitsFile))
 }
 
 /**
