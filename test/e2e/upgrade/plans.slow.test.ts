@@ -1,8 +1,6 @@
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { outputOf } from '../../cli/command-output.ts'
 import { openClient } from '../../support/http/test-servers.ts'
-import { changeLimit } from '../../support/limits/limit-changes.ts'
 import { weir } from '../../support/processes/key-change.ts'
 import { keyOwnedBy } from '../../support/processes/real-cluster.ts'
 import type { RealNode } from '../../support/processes/real-node.ts'
@@ -10,7 +8,7 @@ import { folderOfTest } from '../../support/temporary-folder.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 
-// The usage, billing days and backups, with one node of each release.
+// The usage, billing days, grants and backups, with one node of each release.
 
 const RULES = `version: 1
 rules:
@@ -36,39 +34,6 @@ function nodeOf(wanted: Version): RealNode {
   return cluster?.running.find(({ version }) => version === wanted)?.node as RealNode
 }
 
-test('weir invoices names the release of a node that is too old', async () => {
-  const list = folderOfTest().write('customers.csv', 'acme\n')
-  const output = await outputOf('invoices', list, '--rule', 'api', '--url', nodeOf('old').url)
-  expect(output.join()).toContain('runs release 0.5.0')
-})
-
-test('a grant is refused, with the release as the reason', async () => {
-  const response = await fetch(`${nodeOf('new').admin}/api/v1/grants`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ rule: 'api', key: 'acme', id: 'ticket-1', amount: 5 }),
-  })
-  expect(await response.json()).toMatchObject({
-    status: 503,
-    detail: expect.stringContaining('0.5.0'),
-  })
-})
-
-test('limits that interrupt others apply on the old node, with a warning', async () => {
-  const interrupt = async (key: string) => {
-    const set = (more: object) =>
-      changeLimit(nodeOf('new'), 'POST', '?wait=all', { rule: 'api', key, ...more })
-    await set({ limits: [{ rate: '50/year' }] })
-    return set({ limits: [{ rate: '80/year' }], expires: '2099-12-31' })
-  }
-  const reason = expect.stringContaining('release 0.5.0')
-  expect(await interrupt('acme')).toMatchObject({ warnings: [reason] })
-  const check = (key = 'acme') => openClient([nodeOf('old').url]).check({ rule: 'api', key })
-  await expect.poll(check, POLL).toMatchObject({ limit: 80 })
-  expect(await interrupt('team-*')).toMatchObject({ warnings: [reason] })
-  await expect.poll(() => check('team-a'), POLL).toMatchObject({ limit: 80 })
-})
-
 describe.each([
   ['old', 'new'],
   ['new', 'old'],
@@ -89,12 +54,24 @@ describe.each([
     await expect.poll(attempt, POLL).toEqual([23, 23])
   })
 
-  test('reports no ended period, rather than a wrong one', async () => {
+  test('reports the ended period, which invoices need', async () => {
     const attempt = async () => {
       const { keys } = await clientOf(asked).usage({ rule: 'api', keys: [await newKey('api')] })
-      return keys?.[0]?.usage?.map(({ previous }) => previous)
+      return keys?.[0]?.usage?.map(({ previous }) => previous?.used)
     }
-    await expect.poll(attempt, POLL).toEqual([undefined, undefined])
+    await expect.poll(attempt, POLL).toEqual([undefined, 0])
+  })
+
+  test('gives a grant that the owner applies', async () => {
+    const key = await newKey('api')
+    const response = await fetch(`${nodeOf(asked).admin}/api/v1/grants`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ rule: 'api', key, id: 'ticket-1', amount: 5 }),
+    })
+    expect(response.ok, await response.text()).toBe(true)
+    const check = () => clientOf(owner).check({ rule: 'api', key, cost: 0, usage: true })
+    await expect.poll(check, POLL).toMatchObject({ usage: [{}, { limit: 1_005, granted: 5 }] })
   })
 
   test('counts by its billing day', async () => {

@@ -23,16 +23,14 @@ async function remainingAfterUse(node: RealNode): Promise<number[]> {
   return [...remaining]
 }
 
-test('counts with dates keep their sums through a rollback to 0.5.0 and an upgrade', async ({
-  skip,
-}) => {
-  const missing = releaseMissing('0.5.0')
+test('counts with dates keep their sums through a rollback and an upgrade', async ({ skip }) => {
+  const missing = releaseMissing()
   skip(missing !== undefined, missing)
   const cluster = await emptyCluster(RULES)
   const first = await cluster.launch('n1', [], PATIENT_FORWARDS)
   expect(await remainingAfterUse(first)).toEqual([93])
 
-  const old = await cluster.launch('n2', first.peer, PATIENT_FORWARDS, releasedCommand('0.5.0'))
+  const old = await cluster.launch('n2', first.peer, PATIENT_FORWARDS, releasedCommand())
   await cluster.settled(2)
   expect(await remainingAfterUse(old)).toEqual([86])
   expect(await endNode(first, 'SIGTERM')).toBe(0)

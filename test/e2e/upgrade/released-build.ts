@@ -11,6 +11,7 @@ const COMMITS = {
   '0.3.0': '9402b7a09b1990f9e10f0fb380df19b29aea8190',
   '0.4.0': '826ab46f6f52fdda648b9b13517d2325231284b7',
   '0.5.0': '71a15bb94984ddcde0fb6dd986cd3b21d96c3846',
+  '0.6.0': 'e39ee7a88e36ec83c9c7c0e4903f087aa35302ba',
 } as const
 
 export type Release = keyof typeof COMMITS
@@ -18,7 +19,7 @@ export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 
 /** The only release whose nodes run in one cluster with nodes of this build. */
-export const PREVIOUS_RELEASE: Release = '0.5.0'
+export const PREVIOUS_RELEASE: Release = '0.6.0'
 
 const COMMAND = 'dist/bin/main.js'
 
