@@ -317,7 +317,7 @@ export interface NodeDescription extends Settings {
   readonly counters?: NodeCounters | undefined
   /** Nodes of one zone may be lost together. */
   readonly zone?: string | undefined
-  /** The node will leave soon. Absent in release 0.5.0. */
+  /** The node will leave soon. */
   readonly isDraining?: boolean | undefined
 }
 

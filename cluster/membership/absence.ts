@@ -11,7 +11,7 @@ export interface Absence {
   readonly deadForMs: number
   /** Empty while the member may be alive. */
   readonly evidence: readonly Evidence[]
-  /** Evidence that the node does not accept. Release 0.5.0 ignores it. */
+  /** Evidence that the node does not accept. */
   readonly doubtedEvidence?: readonly Evidence[]
   readonly vote: Vote
 }

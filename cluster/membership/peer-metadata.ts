@@ -73,11 +73,6 @@ export class PeerMetadataTable {
     return theirs !== undefined && own !== undefined && theirs !== own
   }
 
-  /** Whether the peer reads `OvershootSyncMessage`. Of all members, only those of release 0.5 do not. */
-  knowsOvershoot(peer: NodeId): boolean {
-    return this.release(peer)?.startsWith('0.5.') !== true
-  }
-
   /** Whether the peer is known to have other rules than this node. */
   hasOtherRules(peer: NodeId): boolean {
     const theirs = this.#entries.get(peer)?.description?.rules

@@ -18,9 +18,9 @@ export const OLDEST_PROTOCOL_VERSION = 2
 
 /**
  * The oldest release whose nodes may be members. The protocol version alone does not keep older ones
- * out: releases 0.2.0 to 0.4.0 have version 2, too, but know no hand-over, summaries or billing days.
+ * out: releases 0.2.0 to 0.5.0 have version 2, too, but know neither `overshoot` nor grants.
  */
-export const OLDEST_MEMBER_RELEASE = '0.5.0'
+export const OLDEST_MEMBER_RELEASE = '0.6.0'
 
 /**
  * Snapshots always have frames of this version, and every release can read it. An older release can

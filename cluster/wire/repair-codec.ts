@@ -13,7 +13,7 @@ import type { FrameReader } from './frame-reader.ts'
 
 /**
  * The messages that travel in frames of the kinds `digest` and `repair`. Those of the hand-over have no
- * kinds of their own, because release 0.5.0 sends and expects them in this form:
+ * kinds of their own, because release 0.6.0 sends and expects them in this form:
  *
  *     message               kind     fields
  *     digest                digest   round, one or more blocks, [isPairwise]
@@ -24,8 +24,7 @@ import type { FrameReader } from './frame-reader.ts'
  *     key-sent              repair   0, no counts, no buckets, true, key
  *
  * A confirmation looks like the answer to a digest in which nothing differs. Its number tells them apart:
- * rounds begin at 1, and never reach `FIRST_HAND_OVER_ID`. Release 0.5.0 uses a round as the id, and gets
- * back the repair that it expects.
+ * rounds begin at 1, and never reach `FIRST_HAND_OVER_ID`.
  */
 type CarriedMessage = DigestMessage | RepairMessage | HandOverMessage
 

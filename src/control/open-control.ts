@@ -73,9 +73,7 @@ export async function openControl(
   })
 
   const hashesKeys = options.limitKeys === 'hash'
-  const hasOlderPeer = () =>
-    replica.peerMetadata.descriptions().some(({ release }) => release?.startsWith('0.5.'))
-  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys, hasOlderPeer })
+  const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
   limits.start((book) => driver.changeRules(book))
   await limits.load()
   store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits)))

@@ -23,7 +23,6 @@ import {
 } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
 import { NEEDS_TEXT, withLimits, withPlace } from './merged-rules.ts'
-import { laterText } from './views/limits-text.ts'
 
 /** An entry that fits the rules, or all errors in it. */
 export type ValidatedEntry =
@@ -33,8 +32,6 @@ export type ValidatedEntry =
       readonly id: string
       /** Present if the entry sets the limits of a single key, which leaves the rules unchanged. */
       readonly keyLimits?: LimitSet
-      /** Present if the limits that the entry interrupts cannot return. */
-      readonly warning?: string
     }
   | InvalidEntry
 
@@ -97,21 +94,11 @@ export function validateEntries(
 /** Limits with an expiry keep those that they interrupt, unless they say what applies afterwards. */
 function withLaterLimits(result: ValidatedEntry, limits: ManagedLimits): ValidatedEntry {
   if (result.type === 'invalid') return result
-  const { id, entry, keyLimits } = result
+  const { id, entry } = result
   if (!isOfOneKey(entry) || entry.expires === undefined) return result
   const present = entry.afterwards ? undefined : limits.presentEntry(limits.store.get(id)?.value)
   const isInForce = present !== undefined && isOfOneKey(present) && !limits.isExpired(present)
-  const complete = isInForce ? interrupting(present, entry) : entry
-  if (!complete.afterwards?.length || keyLimits !== undefined || !limits.hasOlderPeer())
-    return { ...result, entry: complete }
-  // Release 0.5.0 merges such an entry into its rules file, and with `afterwards` would ignore all of it.
-  const cause = 'a node runs release 0.5.0, so the rules file applies when these limits expire'
-  if (entry.afterwards === undefined) {
-    const warning = `${cause}: then set the former limits again, ${laterText(complete.afterwards)}`
-    return { ...result, entry: withoutLater(complete), warning }
-  }
-  const message = `${cause}: finish the upgrade, or leave out afterwards`
-  return { type: 'invalid', errors: [errorAt('malformed_value', ['afterwards'], 'value', message)] }
+  return isInForce ? { ...result, entry: interrupting(present, entry) } : result
 }
 
 function findLaterErrors(

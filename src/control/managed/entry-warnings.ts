@@ -8,9 +8,6 @@ import { mergeRules } from './merged-rules.ts'
 import type { LimitView } from './views/limit-view.ts'
 import { laterText } from './views/limits-text.ts'
 
-const OLDER_PEER =
-  'when these limits expire, nodes that still run release 0.5.0 apply the rules file, not the former limits'
-
 /** An operator who lifts a block early may not know that it has interrupted other limits. */
 export function findRemovalWarnings({ afterwards }: Partial<LimitView> = {}): readonly string[] {
   if (afterwards === undefined) return []
@@ -19,14 +16,8 @@ export function findRemovalWarnings({ afterwards }: Partial<LimitView> = {}): re
   ]
 }
 
-export function findEntryWarnings(limits: ManagedLimits, entry: LimitEntry): readonly string[] {
-  const warnings = findFeatureWarnings(limits, entry)
-  const hasLater = 'afterwards' in entry && entry.afterwards.length > 0
-  return hasLater && limits.hasOlderPeer() ? [...warnings, OLDER_PEER] : warnings
-}
-
 /** The warnings that a rules file with this valid entry would get for its pairs of features. */
-function findFeatureWarnings(limits: ManagedLimits, entry: LimitEntry): readonly string[] {
+export function findEntryWarnings(limits: ManagedLimits, entry: LimitEntry): readonly string[] {
   const { book } = limits
   if ('name' in entry) {
     const merged = mergeRules({ ...shapeOf(book), rules: [] }, [{ id: entry.name, entry }])

@@ -60,7 +60,6 @@ interface NewLimits {
   readonly type: 'valid'
   readonly entry?: LimitEntry
   readonly keyLimits?: LimitSet
-  readonly warning?: string
 }
 
 const removal = (): NewLimits => ({ type: 'valid' })
@@ -171,7 +170,7 @@ export class LimitEditor {
   /** Returns undefined if an import or another node has changed the limits meanwhile. */
   async #writeOnce(
     id: string,
-    { entry, warning }: NewLimits,
+    { entry }: NewLimits,
     { author, reason = '', isDryRun = false, accepts, batch, ...options }: EditOptions,
   ): Promise<Edited | RefusedEdit | undefined> {
     const { store } = this.#limits
@@ -188,9 +187,7 @@ export class LimitEditor {
     const target = entry === undefined ? this.targetOf(id) : targetOf(entry)
     const changes = target === undefined ? [] : describeChange(this.#limits, id, target, entry)
     const warnings =
-      entry === undefined
-        ? findRemovalWarnings(current)
-        : findEntryWarnings(this.#limits, entry).concat(warning ?? [])
+      entry === undefined ? findRemovalWarnings(current) : findEntryWarnings(this.#limits, entry)
     const effects = { isNew, changes, ...(warnings.length > 0 && { warnings }) }
     if (isDryRun) return { type: 'edited', limit: undefined, ...effects }
     const value = entry === undefined ? null : this.#limits.valueOf(id, entry)

@@ -53,8 +53,6 @@ export interface ManagedLimitsDependencies {
   readonly ids: LimitIds
   /** Whether hashes of keys are stored instead of their texts. Default: no. */
   readonly hashesKeys?: boolean
-  /** Whether a peer runs release 0.5, which knows neither grants nor `afterwards`. Default: no. */
-  readonly hasOlderPeer?: () => boolean
 }
 
 /** Limits that only some keys of a rule or tier have; see `CanaryLimits`. */
@@ -76,7 +74,6 @@ export class ManagedLimits implements RunTimeLimits {
   readonly nowMs: () => number
   readonly ids: LimitIds
   readonly hashesKeys: boolean
-  readonly hasOlderPeer: () => boolean
   #file: RuleBook
   #book: RuleBook
   #index: LimitIndex
@@ -98,7 +95,6 @@ export class ManagedLimits implements RunTimeLimits {
     this.store = store
     this.ids = ids
     this.hashesKeys = hashesKeys
-    this.hasOlderPeer = dependencies.hasOlderPeer ?? (() => false)
     this.#log = log
     this.nowMs = nowMs
     this.#file = file

@@ -47,7 +47,7 @@ export class LastLimits {
     const { placement } = own.isPerRegion ? regions : membership
     const owner = placement.owner(own.hash(key).hi) ?? membership.self.id
     const [report] = (await this.#queries.ask(LAST_LIMITS, { rule, key }, owner)).reports
-    // An owner of release 0.5.0 is silent. It may have counts that this node lacks.
+    // An owner that does not answer may have counts that this node lacks.
     if (report === undefined) return { use: this.#report(rule, key)?.use ?? [] }
     return report.value ?? undefined
   }

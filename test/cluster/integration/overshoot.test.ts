@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import type { NodeDescription } from '../../../cluster/message.ts'
 import { FRAME_NEAR_KEYS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
@@ -254,10 +253,4 @@ test('owners decide while one node lacks the setting', () => {
     return check(n2).decidedBy
   })
   expect(deciders).toEqual(['owner', 'owner', 'at_once'])
-})
-
-test('owners decide while a member has release 0.5.0', () => {
-  const old: NodeDescription = { rules: 'a', gossipIntervalMs: 500, fanout: 3, release: '0.5.0' }
-  const { check } = start(QUOTA, { descriptions: { n3: old } })
-  expect(check(n2).decidedBy).toBe('owner')
 })

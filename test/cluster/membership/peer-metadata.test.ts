@@ -70,7 +70,7 @@ describe('a peer', () => {
   it('whose release is too old keeps this node from joining while it is linked and active', () => {
     const metadata = new PeerMetadataTable(own, linked(), new Outbox())
     metadata.setProtocolVersion(n2, 2)
-    metadata.setDescription(n2, { ...own, release: '0.4.0' })
+    metadata.setDescription(n2, { ...own, release: '0.5.0' })
     metadata.setState(n2, 'joining')
     expect(metadata.hasActiveOldPeer).toBe(false)
     metadata.setState(n2, 'active')
@@ -86,12 +86,12 @@ describe('a peer', () => {
     metadata.setDescription(n2, own)
     metadata.setDescription(n3, SETTINGS)
     expect([metadata.incompatiblePeers(), outbox.takeEffects().events]).toEqual([[], []])
-    const other = { ...SETTINGS, keyPlacement: 'bbbb', release: '0.5.0' }
+    const other = { ...SETTINGS, keyPlacement: 'bbbb', release: '0.6.0' }
     metadata.setDescription(n2, other)
     metadata.setDescription(n2, { ...other, rules: 'changed' })
     expect(metadata.incompatiblePeers()).toEqual([n2])
     expect(outbox.takeEffects().events).toEqual([
-      { type: 'peer_incompatible', peer: n2, release: '0.5.0' },
+      { type: 'peer_incompatible', peer: n2, release: '0.6.0' },
     ])
   })
 })

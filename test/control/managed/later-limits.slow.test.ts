@@ -96,16 +96,3 @@ test('a block keeps the billing day of limits that end before it', async () => {
   await set('0/s', 2)
   expect(editor.get(id)?.billing_day).toBe('2026-01-17')
 })
-
-test('beside release 0.5.0, a pattern loses its former limits, and the answer names them', async () => {
-  const { cluster, set, id, editor } = await customer('ac*')
-  const limits = Object.assign(cluster.first.control.limits, { hasOlderPeer: () => true })
-  const entry = { ...API, key: 'ac*', limits: [{ rate: '80/month' }], expires: '2099-12-31' }
-  const warnings = [expect.stringMatching(/release 0\.5\.0.*50\/month/)]
-  const lines = importLimits(limits, fileOf(JSON.stringify(entry)), { ...ANN, isDryRun: true })
-  expect((await cluster.until(lines.next())).value).toEqual({ line: 1, warnings })
-  expect(await cluster.until(editor.set(entry, ANN))).toMatchObject({ warnings })
-  expect(editor.get(id)).not.toHaveProperty('afterwards')
-  const afterwards = [{ limits: 'unlimited' }]
-  await expect(set('1/s', 1, { afterwards })).rejects.toThrow('leave out afterwards')
-})

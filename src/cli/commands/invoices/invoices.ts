@@ -152,8 +152,7 @@ function noteOf(
   consistency: KeyUsage['consistency'],
   isDefaultTier: boolean,
 ): string | undefined {
-  if (previous === undefined)
-    return 'not known: a node runs release 0.5.0 or the billing day has changed'
+  if (previous === undefined) return 'not known: the billing day has changed'
   if (assumed)
     return 'the billing day is assumed: give it in a column with the name of its descriptor'
   if (isDefaultTier && previous.used === 0)

@@ -76,11 +76,6 @@ export class GrantEditor {
 
   async #create(request: GrantRequest): Promise<NextGrant | RefusedGrant> {
     const limits = this.#limits
-    if (limits.hasOlderPeer())
-      return refusal(
-        'cluster_not_ready',
-        'a node runs release 0.5.0, which ignores grants: finish the upgrade first',
-      )
     if (limits.grants.all.size >= GRANTS_MAX) {
       const detail = `there are ${GRANTS_MAX} grants, including those that ended in the last 90 days: raise the limits of a tier instead`
       return refusal('too_many_entries', detail)

@@ -25,7 +25,7 @@ export interface Grant extends GrantName {
   readonly revoked?: true
 }
 
-/** Without `rule` at the top, release 0.5.0 passes the entry on and does not read it as limits. */
+/** Without `rule` at the top, the entry is not read as limits. */
 export function grantText(grant: Grant): string {
   return JSON.stringify({ grant })
 }

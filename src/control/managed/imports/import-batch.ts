@@ -150,7 +150,7 @@ export async function validateLines(
     const keyWarning = findKeyWarning(entry)
     const isExpired = limits.isExpired(entry)
     const expiry = isExpired ? expiryWarning(entry as KeyEntry) : undefined
-    const ofEntry = [...findEntryWarnings(limits, entry), result.warning]
+    const ofEntry = findEntryWarnings(limits, entry)
     const warnings = [warning, keyWarning, expiry, ...ofEntry].filter((text) => text !== undefined)
     if (warnings.length > 0) warned.push({ line, warnings })
     valid.push({

@@ -19,7 +19,7 @@ export async function* exportLimits(
   limits: ManagedLimits,
   format: ExportFormat,
 ): AsyncGenerator<string> {
-  // Release 0.5.0 refuses a file with this column.
+  // Programs for release 0.5.0 do not expect this column.
   const columns = COLUMNS.filter((column) => column !== 'afterwards' || limits.hasLaterLimits)
   if (format === 'csv') yield `${BYTE_ORDER_MARK}${columns.join()}${CSV_LINE_END}`
   let text = ''

@@ -252,9 +252,9 @@ export class OvershootSync {
 
   /** The exchange with the newest process of a member. Undefined if the member cannot get messages. */
   #peerOf(id: NodeId, incarnationInMessage = 0): OvershootPeer | undefined {
-    const { membership, peerMetadata } = this.#replica
+    const { membership } = this.#replica
     const record = membership.record(id)
-    if (!record || !membership.isLinked(id) || !peerMetadata.knowsOvershoot(id)) return undefined
+    if (!record || !membership.isLinked(id)) return undefined
     const incarnation = Math.max(record.incarnation, incarnationInMessage)
     const known = this.#peers.get(id)
     if (known !== undefined && known.incarnation >= incarnation) return known
