@@ -119,7 +119,8 @@ advice as mend. A check does not pass when:
   members     a member is unreachable, failed, joining or not linked, or has a
               new id since its restart; or this node has found no other node
   seeds       the node has peers, but neither a data directory nor a seed that
-              leads to another node, so it may be ready alone after a restart
+              leads to another node, so it may be ready alone after a restart.
+              This is only advice, and does not change the exit code
   heard       a linked member is silent for 1.5 s and three gossip intervals;
               above 8 members, for one interval more
   views       another node sees another ring

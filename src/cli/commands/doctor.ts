@@ -1,7 +1,7 @@
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import { renderTable } from '../../base/terminal/table.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { runDoctorChecks } from '../../insight/health/doctor-checks.ts'
+import { isHealthy, runDoctorChecks } from '../../insight/health/doctor-checks.ts'
 import { GATEWAY_PORT_HEADER } from '../../protocols/server/gateway-port.ts'
 import type { NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
@@ -22,7 +22,8 @@ export async function doctor(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const { results, exit } = await runChecks(admin, access, ready)
-  const lines = output === 'json' ? [JSON.stringify(results)] : renderResults(results, terminal)
+  const lines =
+    output === 'json' ? [JSON.stringify(results)] : renderResults(results, exit, terminal)
   for (const line of lines) terminal.print(terminal.coloured(line))
   return exit
 }
@@ -33,14 +34,14 @@ async function runChecks(
   onlyReady: boolean,
 ): Promise<{ readonly results: readonly DoctorResult[]; readonly exit: ExitCode }> {
   try {
-    const results = [
-      reachableResult(admin),
-      ...(onlyReady
-        ? [await probeReadiness(admin, access)]
-        : runDoctorChecks(await fetchNodeStatus(admin, access))),
-    ]
-    const isHealthy = results.every(({ result }) => result === 'pass')
-    return { results, exit: isHealthy ? 'ok' : 'unwell' }
+    const reachable = reachableResult(admin)
+    if (onlyReady) {
+      const ready = await probeReadiness(admin, access)
+      return { results: [reachable, ready], exit: ready.result === 'pass' ? 'ok' : 'unwell' }
+    }
+    const status = await fetchNodeStatus(admin, access)
+    const results = [reachable, ...runDoctorChecks(status)]
+    return { results, exit: isHealthy(status) ? 'ok' : 'unwell' }
   } catch (error) {
     if (!(error instanceof CommandError) || error.exit !== 'unreachable') throw error
     return { results: [unreachableResult(error.message)], exit: error.exit }
@@ -81,6 +82,7 @@ function unreachableResult(detail: string): DoctorResult {
 
 function renderResults(
   results: readonly DoctorResult[],
+  exit: ExitCode,
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
   const rows = results.map(({ check, result, detail }) => [result.toUpperCase(), check, detail])
@@ -88,6 +90,7 @@ function renderResults(
   return [
     ...renderTable(['RESULT', 'CHECK', 'DETAIL'], rows, terminal),
     '',
-    ...(mends.length > 0 ? mends : ['all is well']),
+    ...mends,
+    ...(exit === 'ok' ? ['all is well'] : []),
   ]
 }

@@ -82,6 +82,22 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
 /** The checks that say something about the node alone. */
 const OWN_CHECKS = ['reload', 'seeds', 'keys', 'event-loop', 'overload', 'proxies']
 
+/**
+ * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each
+ * new check that a working cluster may not pass belongs here.
+ */
+export const ADVISORY_CHECKS: readonly string[] = ['seeds']
+
+/** Whether the checks find nothing but advice, on this node and on the others. */
+export function isHealthy(status: NodeStatus): boolean {
+  const own = runDoctorChecks({ ...status, nodeProblems: [] })
+  return [...own, ...(status.nodeProblems ?? [])].every(({ check, result }) => {
+    // A node of a later release may report a check that this one does not know.
+    const isAdvisory = ADVISORY_CHECKS.includes(check) || !DOCTOR_CHECKS.has(check)
+    return result === 'pass' || (result === 'warn' && isAdvisory)
+  })
+}
+
 export function runDoctorChecks(status: NodeStatus): DoctorResult[] {
   return [...DOCTOR_CHECKS].map(([check, run]) => ({ check, ...run(status) }))
 }

@@ -50,6 +50,17 @@ describe('weir doctor', () => {
     )
   })
 
+  it('ends well on both nodes, with the advice about seeds', async () => {
+    for (const address of [admin, await second.listenAdmin('127.0.0.1:0')]) {
+      await expect
+        .poll(() => doctor('--admin', address))
+        .toEqual({
+          exit: 'ok',
+          printed: expect.arrayContaining([expect.stringContaining('--seeds'), 'all is well']),
+        })
+    }
+  })
+
   it('reports different rules as soon as a node loads them', async () => {
     await second.reload(rulesOf('200/s'))
     const rules = () => runDoctorChecks(first.status()).find(({ check }) => check === 'rules')

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { COMMAND_NOTES } from '../../../src/cli/command-notes.ts'
-import { DOCTOR_CHECKS, runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
+import {
+  ADVISORY_CHECKS,
+  DOCTOR_CHECKS,
+  isHealthy,
+  runDoctorChecks,
+} from '../../../src/insight/health/doctor-checks.ts'
 import type { MemberReport, NodeStatus } from '../../../src/runtime/node-api.ts'
 
 const SETTINGS = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }
@@ -226,6 +231,30 @@ describe('the checks of weir doctor', () => {
     expect(found).toEqual([
       { check, result, detail: expect.stringContaining(detail), mend: expect.any(String) },
     ])
+    expect(isHealthy({ ...HEALTHY, ...change })).toBe(check === 'seeds')
+  })
+
+  it.each([
+    ['seeds', 'warn', true],
+    ['keys', 'warn', false],
+    ['of-a-later-release', 'warn', true],
+    ['of-a-later-release', 'fail', false],
+  ] as const)(
+    'beside advice, if another node reports %s as %s, healthy is %s',
+    (check, result, is) => {
+      const advice = { node: 'n2', check: 'seeds', result: 'warn', detail: '' } as const
+      const nodeProblems = [advice, { ...advice, check, result }]
+      expect(isHealthy({ ...HEALTHY, restartsAlone: true, nodeProblems })).toBe(is)
+    },
+  )
+
+  it('only give advice unless release 0.5.0 has them, so that exit codes stay', () => {
+    const released =
+      `ready reload rules limits adapt members heard views clocks keys event-loop overload
+      proxies partition copies gossip settings releases keyring regions capacity nodes`.split(/\s+/)
+    expect([...DOCTOR_CHECKS.keys()].filter((one) => !released.includes(one))).toEqual(
+      ADVISORY_CHECKS,
+    )
   })
 
   it('each have a test with a problem, except `capacity`, which only informs', () => {
