@@ -84,9 +84,12 @@ export async function killOwner(
 
 /** Follows "Try it" of the README, on nodes with the rules of `npm start`. */
 export async function followReadme(nodes: readonly DevNode[], project: string): Promise<void> {
+  const answer = await runInShell(withPortsOf(nodes, example('README.md', 'sh', '/v1/check')))
+  expect(answer).toContain(example('README.md', 'text', 'allowed').trim().replace('...}', ''))
+
   const code = example('README.md', 'js')
   const requests = example('README.md', 'sh', 'localhost:3000')
-  const promised = example('README.md', 'text')
+  const promised = example('README.md', 'text', '429')
   const send = async ({ port }: { port: number }) =>
     (await runInShell(requests.replace('localhost:3000', `127.0.0.1:${port}`))).trim()
 
