@@ -15,11 +15,11 @@ export interface AdmissionReport extends KeyRef {
  *
  * - `reporting`: it still holds tokens that it has admitted before the change.
  * - `settled`: it holds none of them.
- * - `granting`: all members are settled, and the receiver has the sender's whole list of near keys. So
+ * - `permitting`: all members are settled, and the receiver has the sender's whole list of near keys. So
  *   the receiver may admit the sender's other keys at once.
  * - `left`: it books no further report.
  */
-export const OVERSHOOT_STAGES = ['reporting', 'settled', 'granting', 'left'] as const
+export const OVERSHOOT_STAGES = ['reporting', 'settled', 'permitting', 'left'] as const
 export type OvershootStage = (typeof OVERSHOOT_STAGES)[number]
 
 /**

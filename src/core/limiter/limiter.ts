@@ -89,7 +89,7 @@ export class Limiter {
   /** The table of `SLOTS_RULE`, if this is one of the rules. */
   slots: KeyStore | undefined
   /** The idle rule that keeps counts for which the node has no rule, if it needs them. */
-  findIdleRule: ((name: string, sliceMs: readonly number[]) => Rule | undefined) | undefined
+  findIdleRule: ((name: string, sliceMs?: readonly number[]) => Rule | undefined) | undefined
 
   constructor(rules: readonly Rule[], self: Actor, options: LimiterOptions) {
     this.actors = new ActorTable(self, options.isMember)
@@ -169,6 +169,18 @@ export class Limiter {
   /** The tables of a rule. Its name may include individual limits. */
   tablesOf(name: string): RuleTables | undefined {
     return this.#namedRules.get(ruleOfLimitsName(name))
+  }
+
+  /**
+   * Like `rule`, for tokens that a peer has already admitted. They also count if their rule is missing
+   * here. `name` then has to include the limits.
+   */
+  counterForReport(name: string): RuleState | undefined {
+    const rule = ruleOfLimitsName(name)
+    if (rule === name) return this.rule(name)
+    const idle = this.#rules.has(rule) ? undefined : this.findIdleRule?.(rule)
+    if (idle !== undefined) this.#addRule(idle)
+    return this.#rules.get(rule)?.stateNamed(name)
   }
 
   /** A rule that a request may name. */
@@ -418,10 +430,13 @@ export class Limiter {
     for (const block of blocks) {
       const name = ruleOfSharedTable(block.rule) ?? block.rule
       const rule = this.#rules.has(name) ? undefined : this.findIdleRule?.(name, block.sliceMs)
-      if (rule === undefined || (rule.isMissing && !addsMissing)) continue
-      this.#rules.set(name, this.#createTables(rule))
-      this.#listTables()
+      if (rule !== undefined && (addsMissing || !rule.isMissing)) this.#addRule(rule)
     }
+  }
+
+  #addRule(rule: Rule): void {
+    this.#rules.set(rule.name, this.#createTables(rule))
+    this.#listTables()
   }
 
   /** See `ReplicatedState.digest`. */

@@ -38,6 +38,6 @@ export function decideKey(
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
-  overshoot?.afterDecision(state, key, nowMs)
+  overshoot?.afterDecision(state, key, cost, nowMs)
   return decision
 }

@@ -31,7 +31,7 @@ export class IdleCounters {
     this.#node = node
     limiter.findIdleRule = (name, sliceMs) => {
       if (countersOf(limiter).length >= RULES_MAX) return undefined
-      const isKept = sliceMs.some(mayBeSlow)
+      const isKept = sliceMs === undefined || sliceMs.some(mayBeSlow)
       return (
         idleCounter(limiter, book(), name) ??
         (isKept ? missingCounter({ name, limits: ANY_LIMITS, hasUnknownLimits: true }) : undefined)

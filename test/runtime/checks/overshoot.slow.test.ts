@@ -165,3 +165,45 @@ test('the store for NestJS blocks a key only above its limit', async () => {
     await cluster.pause(1_000)
   }
 })
+
+test.each([
+  { cost: 0, replacesOwner: false },
+  { cost: 1, replacesOwner: false },
+  { cost: 0, replacesOwner: true },
+])('a used-up key gets nothing from checks in a higher tier: %j', async (options) => {
+  const { cluster } = await start()
+  const free = { rule: 'together', key: cluster.keyOf('together', 1) }
+  await cluster.check({ ...free, cost: 30 }, 1)
+  if (options.replacesOwner) await cluster.roll(1, { keepsDisk: false })
+  let admitted = 0
+  for (let round = 0; round < 4; round++) {
+    await cluster.pause(CALM_MS)
+    await cluster.check({ ...free, descriptor, cost: options.cost })
+    await cluster.pause(CALM_MS)
+    for (const node of [0, 0, 2, 2]) if ((await cluster.check(free, node)).allowed) admitted += 1
+  }
+  expect(admitted).toBe(0)
+})
+
+test.each([
+  { rule: 'api', nodes: [0, 1, 2], replaces: false },
+  { rule: 'api', nodes: [1], replaces: false },
+  { rule: 'api', nodes: [0, 1, 2], replaces: true },
+  { rule: 'apart', nodes: [0, 1, 2], replaces: false },
+  { rule: 'billed', nodes: [0, 1, 2], replaces: false },
+])('the last admissions of a rule that goes missing count: %j', async (options) => {
+  const { cluster } = await start()
+  const { rule, nodes } = options
+  const checks = Array.from({ length: 30 }, (_, index) => ({ rule, key: `${index}`, descriptor }))
+  const answers = checks.map((check) => cluster.node().checks.check(check))
+  expect(answers).toContainEqual(expect.objectContaining({ decidedBy: 'at_once' }))
+  await cluster.reload({ ...RULES, rules: RULES.rules.filter(({ name }) => name !== rule) }, nodes)
+  if (options.replaces) for (const node of nodes) await cluster.replace(node)
+  await cluster.pause(CALM_MS)
+  await cluster.reload(RULES)
+  await cluster.pause(CALM_MS)
+  const used: unknown[] = []
+  for (const check of checks)
+    used.push((await cluster.check({ ...check, cost: 0, usage: true })).used)
+  expect(used).toEqual(checks.map(() => 1))
+})

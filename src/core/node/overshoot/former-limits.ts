@@ -1,7 +1,7 @@
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import { policiesOf } from '../../limiter/limit.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
-import { commonStates, isNearByCounts } from '../../limiter/overshoot/nearness.ts'
+import { isNearByCounts } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 
@@ -10,8 +10,8 @@ const KEYS_MAX = 65_536
 const LIMITS_PER_KEY_MAX = 4
 
 /**
- * The limits of their own that keys have had at this owner before their present ones. Peers may still admit
- * such a key at once by them, for example if two routes give different limits to one rule.
+ * The limits that keys have had at this owner before their present ones. Peers may still admit such a key
+ * at once by them, for example if two routes name different tiers for one customer.
  */
 export class FormerLimits {
   readonly #limiter: Limiter
@@ -32,7 +32,7 @@ export class FormerLimits {
   #add(next: RuleState, store: KeyStore, key: KeyHash): void {
     const tables = this.#limiter.tablesOf(next.rule.name)
     const name = tables?.state(policiesOf(store.limits))?.rule.name
-    if (!tables || !name || commonStates(tables).some(({ rule }) => rule.name === name)) return
+    if (name === undefined) return
     const others = this.#names.get(keyId(key))?.filter((other) => other !== name) ?? []
     this.#names.set(keyId(key), [name, ...others].slice(0, LIMITS_PER_KEY_MAX + 1))
   }

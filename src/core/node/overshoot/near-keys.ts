@@ -5,8 +5,7 @@ import { HEAD } from '../../limiter/store/key-table.ts'
 
 interface NearKey {
   readonly key: KeyHash
-  /** Undefined if only a decision may remove the key from the list. */
-  readonly rule: string | undefined
+  readonly rule: string
 }
 
 /** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
@@ -28,6 +27,8 @@ export interface NearKeysOptions {
 export class NearKeys {
   readonly #options: NearKeysOptions
   readonly #keys = new Map<number, NearKey>()
+  /** Listed keys whose level does not show whether they are near. Reviews skip them. */
+  readonly #pinned = new Set<number>()
   #scan: Iterator<NearKey | undefined> | undefined
   #review = this.#keys.values()
   /** Each new key adds two reviews, so the list shrinks as fast as it can grow. */
@@ -52,22 +53,28 @@ export class NearKeys {
     return this.#keys.keys()
   }
 
-  /** Without a rule, the key stays until `remove` is called. */
-  add(key: KeyHash, rule: string | undefined, nowMs: number): void {
+  /** Lists the key until `remove` is called, or until it has got its tokens back. */
+  add(key: KeyHash, rule: string, nowMs: number): void {
     const id = keyId(key)
-    const isKnown = this.#keys.has(id)
-    if (!isKnown && this.#keys.size >= this.#options.keysMax) {
+    if (this.#keys.has(id)) return
+    if (this.#keys.size >= this.#options.keysMax) {
       this.overflowMs ??= nowMs
       return
     }
-    if (!isKnown || rule === undefined) this.#keys.set(id, { key, rule })
-    if (isKnown) return
+    this.#keys.set(id, { key, rule })
     this.#dueReviews += 2
     this.#options.onChange(id)
   }
 
+  /** Lists the key until `remove` is called, whatever its level is. */
+  pin(key: KeyHash, rule: string, nowMs: number): void {
+    this.add(key, rule, nowMs)
+    if (this.has(keyId(key))) this.#pinned.add(keyId(key))
+  }
+
   remove(key: KeyHash): void {
     const id = keyId(key)
+    this.#pinned.delete(id)
     if (this.#keys.delete(id)) this.#options.onChange(id)
   }
 
@@ -95,7 +102,7 @@ export class NearKeys {
   }
 
   #mayBeNear({ key, rule }: NearKey, nowMs: number): boolean {
-    if (rule === undefined) return true
+    if (this.#pinned.has(keyId(key))) return true
     const tables = this.#options.limiter.tablesOf(rule)
     return tables !== undefined && mayBeNear(tables, key, nowMs)
   }

@@ -2,7 +2,7 @@ import type { Action } from '../../../../cluster/message.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
 import { decideFromNowOn } from '../../limiter/changes/limit-change.ts'
-import type { KeyHash } from '../../limiter/key-hash.ts'
+import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import { IdleTimes, type KeyIdleTimes } from '../../limiter/overshoot/idle-times.ts'
 import { bookLateAdmission } from '../../limiter/overshoot/late-admission.ts'
@@ -11,6 +11,7 @@ import { UnusedReturns } from '../../limiter/overshoot/unused-returns.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
+import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Allotments } from '../allotments/allotments.ts'
 import { FormerLimits } from './former-limits.ts'
@@ -34,6 +35,8 @@ export class OvershootOwner {
   readonly formerLimits: FormerLimits
   /** Undefined until all members are settled. */
   nearKeys: NearKeys | undefined
+  /** For the simulator, because no message shows when a report counts. */
+  onBooked: ((admission: Admission, keepsOtherLimits: boolean) => void) | undefined
 
   constructor(dependencies: OvershootDependencies) {
     this.#dependencies = dependencies
@@ -70,9 +73,16 @@ export class OvershootOwner {
     return placement.owner(hashHi) === self.id
   }
 
-  /** The admissions of a missing rule are dropped, because its limits are not known. */
-  book({ rule, key, cost, admittedMs, billingDay }: Admission, nowMs: number): void {
-    const state = this.#dependencies.limiter.rule(rule)
+  /** False if this node lacks the rule, and the name does not include the limits. */
+  knowsLimits(name: string): boolean {
+    const state = this.#dependencies.limiter.rule(name)
+    return ruleOfLimitsName(name) !== name || (state !== undefined && !state.rule.hasUnknownLimits)
+  }
+
+  /** Counts the admission, unless this node keeps no counts of its rule. */
+  book(admission: Admission, nowMs: number): void {
+    const { rule, key, cost, admittedMs, billingDay } = admission
+    const state = this.#dependencies.limiter.counterForReport(rule)
     if (state === undefined) return
     // The key may have other limits here. If it has used them since the admission, it keeps them.
     const other = this.formerLimits.record(state, key)
@@ -85,8 +95,9 @@ export class OvershootOwner {
       bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
     }
     // Only the next check shows whether the table has room again, or which limits the key has now.
-    if (use === undefined || other !== undefined) this.nearKeys?.add(key, undefined, nowMs)
+    if (use === undefined || other !== undefined) this.nearKeys?.pin(key, rule, nowMs)
     else this.#listIfNear(state, store, key, nowMs)
+    this.onBooked?.(admission, keepsOther)
   }
 
   /** Call it before a check or an adjustment of the key. It keeps what a late report needs to know. */
@@ -127,17 +138,21 @@ export class OvershootOwner {
   }
 
   /** Call it after a check or an adjustment of the key. */
-  afterDecision(state: RuleState, key: KeyHash, nowMs: number): void {
+  afterDecision(state: RuleState, key: KeyHash, cost: number, nowMs: number): void {
     const store = state.presentStore(key) ?? state.tables?.storeOf(key)
-    if (store && !this.#listIfNear(state, store, key, nowMs)) this.nearKeys?.remove(key)
+    if (store === undefined || this.#listIfNear(state, store, key, nowMs)) return
+    if (cost > 0) this.nearKeys?.remove(key)
+    // A mere question may name another tier than the checks of the key do.
+    else if (this.nearKeys?.has(keyId(key))) this.nearKeys.pin(key, state.rule.name, nowMs)
   }
 
   /** The level of a key does not show what Envoys may use of it, so such a key is always listed. */
   #listIfNear(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): boolean {
     const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
-    const needsDecision = isAllotted || this.formerLimits.isNear(key, nowMs)
-    if (!needsDecision && !isNear(store, key, nowMs)) return false
-    this.nearKeys?.add(key, needsDecision ? undefined : state.rule.name, nowMs)
+    const { name } = state.rule
+    if (isAllotted || this.formerLimits.isNear(key, nowMs)) this.nearKeys?.pin(key, name, nowMs)
+    else if (isNear(store, key, nowMs)) this.nearKeys?.add(key, name, nowMs)
+    else return false
     return true
   }
 }

@@ -91,7 +91,7 @@ export class OvershootPeer {
     this.#changedKeys.clear()
   }
 
-  /** Undefined if the peer knows everything. `list`: present while this node is `granting`. */
+  /** Undefined if the peer knows everything. `list`: present while this node is `permitting`. */
   nextMessage(
     own: OwnState,
     list: NearKeys | undefined,

@@ -9,6 +9,7 @@ import { PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { LinkChange } from '../../../../cluster/transport.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { keyId } from '../../limiter/key-hash.ts'
+import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { OvershootOwner } from './overshoot-owner.ts'
 import { OvershootPeer, type OwnState } from './overshoot-peer.ts'
 import type { HeldAdmission } from './report-channel.ts'
@@ -51,7 +52,7 @@ export class OvershootSync {
   }
 
   get epoch(): number {
-    return this.#update().epoch
+    return this.#own.epoch
   }
 
   /** Whether all admissions are acknowledged, except by peers that can no longer do that. */
@@ -60,9 +61,9 @@ export class OvershootSync {
   }
 
   /** Whether the owner lets this node admit the key at once. */
-  isGranted(owner: NodeId, id: number): boolean {
+  isPermitted(owner: NodeId, id: number): boolean {
     const peer = this.#peers.get(owner)
-    if (peer?.stageUnder(this.#update()) !== 'granting') return false
+    if (peer?.stageUnder(this.#own) !== 'permitting') return false
     return !peer.nearKeys.has(id) && peer.outgoing.size < PEER_REPORTS_MAX
   }
 
@@ -75,7 +76,7 @@ export class OvershootSync {
     return this.#heldTokens.get(id) ?? 0
   }
 
-  /** This node has admitted a check for which `isGranted` was true. */
+  /** This node has admitted a check for which `isPermitted` was true. */
   hold(owner: NodeId, admission: HeldAdmission): void {
     const id = keyId(admission.key)
     this.#heldTokens.set(id, this.heldTokens(id) + admission.cost)
@@ -115,7 +116,7 @@ export class OvershootSync {
     }
     const sentMs = nowMs - this.#replica.clockOffsets.recordFrame(from, message.sentMs, nowMs)
     peer.incoming.receive(message, ({ rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay }) => {
-      if (!this.#owner.decides(hi, nowMs)) return false
+      if (!this.#owner.decides(hi, nowMs) || !this.#owner.knowsLimits(rule)) return false
       const admittedMs = Math.max(0, sentMs - ageMs)
       this.#owner.book({ rule, key: { hi, lo }, cost, admittedMs, billingDay }, nowMs)
       return true
@@ -127,7 +128,8 @@ export class OvershootSync {
     this.#isRoutingDue = true
     for (const [id, peer] of this.#peers)
       if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
-    const { epoch } = this.#update()
+    this.followChanges()
+    const { epoch } = this.#own
     this.#isSettled ||= this.#awaitedAdmissions().every((admission) => admission.epoch === epoch)
     if (this.#owner.nearKeys === undefined && this.#areAllSettled(nowMs)) {
       this.#owner.startList((id) => {
@@ -143,7 +145,7 @@ export class OvershootSync {
     if (this.rules === undefined || !this.#isSettled || placement.members.length < 2) return false
     const areSettled = placement.members.every((id) => {
       const stage = this.#peers.get(id)?.stageUnder(this.#own)
-      return id === self.id || stage === 'settled' || stage === 'granting'
+      return id === self.id || stage === 'settled' || stage === 'permitting'
     })
     return areSettled && !this.#replica.movesCounts && this.#replica.canDecide(nowMs)
   }
@@ -151,7 +153,8 @@ export class OvershootSync {
   /** Adds this node's messages to those that are sent now. A report precedes a forward, which then sees it. */
   addMessages(others: readonly OutboundMessage[], nowMs: number): readonly OutboundMessage[] {
     if (this.#isUnused) return others
-    const { stage } = this.#update()
+    this.followChanges()
+    const { stage } = this.#own
     this.#route(nowMs)
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
@@ -184,8 +187,8 @@ export class OvershootSync {
 
   #write(to: NodeId, messages: OutboundMessage[], nowMs: number): void {
     const peer = this.rules !== undefined || this.#peers.has(to) ? this.#peerOf(to) : undefined
-    const own = this.#update()
-    const list = own.stage === 'granting' ? this.#owner.nearKeys : undefined
+    const own = this.#own
+    const list = own.stage === 'permitting' ? this.#owner.nearKeys : undefined
     for (let count = 0; count < MESSAGES_PER_CARRIER_MAX; count++) {
       const message = peer?.nextMessage(own, list, nowMs)
       if (message === undefined) return
@@ -197,43 +200,63 @@ export class OvershootSync {
   #route(nowMs: number): void {
     if (!this.#isRoutingDue) return
     this.#isRoutingDue = false
-    const { placement, self } = this.#replica.membership
+    const { membership, peerMetadata } = this.#replica
+    const { placement, self } = membership
     for (const admission of this.#unrouted.splice(0)) {
       const { hi } = admission.key
-      const owner = placement.owner(hi)
-      const peer = owner && this.#peerOf(owner)
-      const mustWait = owner === self.id ? !this.#owner.decides(hi, nowMs) : peer?.hasLeft
+      const { rule, ruleWithLimits } = admission
+      const owner = placement.owner(hi) ?? self.id
+      const peer = this.#peerOf(owner)
+      const mustWait =
+        placement.owner(hi) === self.id ? !this.#owner.decides(hi, nowMs) : peer?.hasLeft
+      const isKnown = this.#owner.knowsLimits(rule) && !peerMetadata.lacksCounter(owner, rule)
       if (mustWait) this.#unrouted.push(admission)
-      else if (peer !== undefined) peer.outgoing.add(admission)
-      else {
-        this.#owner.book(admission, nowMs)
-        this.#release(admission)
-      }
+      else if (peer === undefined) this.#bookHere(admission, nowMs)
+      else if (isKnown) peer.outgoing.add(admission)
+      else if (ruleOfLimitsName(ruleWithLimits) === ruleWithLimits) this.#bookHere(admission, nowMs)
+      else peer.outgoing.add({ ...admission, rule: ruleWithLimits })
     }
+  }
+
+  #bookHere(admission: HeldAdmission, nowMs: number): void {
+    const rule = this.#owner.knowsLimits(admission.rule) ? admission.rule : admission.ruleWithLimits
+    this.#owner.book({ ...admission, rule }, nowMs)
+    this.#release(admission)
   }
 
   get #isUnused(): boolean {
     return this.rules === undefined && this.#peers.size + this.#unrouted.length === 0
   }
 
-  /** Returns the state of this node. Begins an epoch if the members or the rules have changed. */
-  #update(): OwnState {
+  /** Call it before the epoch or a permission is read: the members or the rules may have changed. */
+  followChanges(): void {
     const terms = (this.#replica.membership.placement.view + (this.rules ?? 0)) >>> 0
-    if (terms !== this.#own.terms || this.#owner.formerLimits.isFull) {
-      this.#own = { ...this.#own, terms, epoch: this.#own.epoch + 1 }
-      this.#isSettled = false
-      this.#owner.discardList()
-      this.#owner.formerLimits.clear()
-      for (const peer of this.#peers.values()) this.#takeBackUnsent(peer)
-    }
+    if (terms !== this.#own.terms || this.#owner.formerLimits.isFull) this.#beginEpoch(terms)
     const stage = this.#stage
     if (stage !== this.#own.stage) this.#own = { ...this.#own, stage }
-    return this.#own
+  }
+
+  #beginEpoch(terms: number): void {
+    this.#own = { ...this.#own, terms, epoch: this.#own.epoch + 1 }
+    this.#isSettled = false
+    this.#owner.discardList()
+    this.#owner.formerLimits.clear()
+    for (const peer of this.#peers.values()) this.#takeBackUnsent(peer)
+  }
+
+  /** Throws unless the held tokens are those of the unrouted and the unacknowledged admissions. */
+  checkInvariants(): void {
+    const rest = new Map(this.#heldTokens)
+    const atPeers = [...this.#peers.values()].flatMap(({ outgoing }) => outgoing.admissions)
+    for (const { key, cost } of this.#unrouted.concat(atPeers))
+      rest.set(keyId(key), (rest.get(keyId(key)) ?? 0) - cost)
+    for (const [id, tokens] of rest)
+      if (tokens !== 0) throw new Error(`key ${id} has ${tokens} held tokens without an admission`)
   }
 
   get #stage(): OvershootStage {
     if (this.#replica.membership.self.state === 'left') return 'left'
-    if (this.#owner.nearKeys?.isComplete) return 'granting'
+    if (this.#owner.nearKeys?.isComplete) return 'permitting'
     return this.#isSettled ? 'settled' : 'reporting'
   }
 

@@ -69,6 +69,7 @@ export class Overshoot {
       admittedMs,
       billingDay,
       epoch: sync.epoch,
+      ruleWithLimits: state.nameWithLimits(),
     })
     return farKeyDecision(state, sync.heldTokens(keyId(key)), billingDay, admittedMs)
   }
@@ -89,8 +90,9 @@ export class Overshoot {
     const { replica } = this.#dependencies
     const { placement, self } = replica.membership
     const id = keyId(key)
+    this.sync.followChanges()
     return (
-      this.sync.isGranted(owner, id) &&
+      this.sync.isPermitted(owner, id) &&
       this.sync.heldTokens(id) + cost <= capOf(self.id, check, placement) &&
       !this.#adjustments.has(id) &&
       this.#ownerKnowsLimits(check, id) &&
@@ -122,6 +124,7 @@ export class Overshoot {
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
     if (action !== 'check' || decider !== owner || account?.usage === 'only') return
     const { name } = state.rule
+    this.sync.followChanges()
     if (this.#hasCommonLimits(check)) this.#decidedLimits.delete(keyId(key))
     else this.#presentDecidedLimits().set(keyId(key), name)
   }

@@ -17,6 +17,8 @@ export interface Admission {
 /** An admission of this node that no owner has acknowledged yet. */
 export interface HeldAdmission extends Admission {
   readonly epoch: number
+  /** `rule` together with its limits, for an owner that lacks the rule. */
+  readonly ruleWithLimits: string
 }
 
 /** The reports to one process of a peer. Each is kept until it is acknowledged or returned. */
@@ -90,7 +92,7 @@ export class ReportReceiver {
   /** Repeated in each message, until the peer has got them. */
   returnedIds: readonly number[] = []
 
-  /** `book` returns false for a key that this node does not decide. */
+  /** `book` returns false for a report that goes back to the peer. */
   receive(
     { reports, completedId }: OvershootSyncMessage,
     book: (report: AdmissionReport) => boolean,
