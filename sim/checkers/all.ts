@@ -35,6 +35,7 @@ import { rateAfterRecovery } from './limits/rate-after-recovery.ts'
 import { allotmentShares, allotmentUse } from './limits/region-allotments.ts'
 import { allotmentLimits, retryAfterInRegions, wholeKeyAnswers } from './limits/region-answers.ts'
 import { remainingTokens } from './limits/remaining-tokens.ts'
+import { atOnceNeedsWholeLimit, reportsCountOnce } from './limits/reports.ts'
 import { retryAfter } from './limits/retry-after.ts'
 import { singleAnswer } from './limits/single-answer.ts'
 import { adaptivePercent } from './modifiers/adaptive-percent.ts'
@@ -101,6 +102,8 @@ export const ORACLES: readonly Oracle[] = [
   quotaStarts,
   quotaEnds,
   quotaUse,
+  reportsCountOnce,
+  atOnceNeedsWholeLimit,
 ]
 
 /** The oracles of the invariants that allow for the overshoot of faults. */

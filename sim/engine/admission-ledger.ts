@@ -5,6 +5,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer, Reason } from '../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import { ruleOfLimitsName } from '../../src/core/limiter/tables/limits-name.ts'
+import type { Admission as Report } from '../../src/core/node/overshoot/report-channel.ts'
 import { getOrCreate } from './maps.ts'
 import type { IndividualLimits } from './workload/individual-limits.ts'
 
@@ -35,6 +36,14 @@ export interface Admission {
   readonly isLowPriority?: boolean | undefined
   /** For tokens that were leased, or admitted out of a lease. */
   readonly lease?: LeaseAdmission | undefined
+  /** The asked node has admitted the check at once. No node counts it before its `Booking`. */
+  readonly isAtOnce?: boolean | undefined
+}
+
+/** A node counts a check that was admitted at once. */
+export interface Booking extends Admission {
+  /** The time for which it counts, by this node's clock. */
+  readonly admittedMs: number
 }
 
 export type EntryAction = Action | 'claim'
@@ -110,7 +119,8 @@ export class AdmissionLedger {
     const { node, action } = decision
     const isLeased = answer.decidedBy === 'lease'
     const entry: Admission = isLeased ? { ...decision, lease: { type: 'spent' } } : decision
-    if (decider === node && !isLeased && answer.decidedBy !== 'cache') this.#recordClaim(entry)
+    const isForOwner = isLeased || answer.decidedBy === 'cache'
+    if (decider === node && !isForOwner) this.recordClaim(entry)
     if (!hasEffect(action, answer.reason)) return
     if (decider === node) this.record(entry)
     else this.recordUnlessRelayed(entry)
@@ -127,8 +137,25 @@ export class AdmissionLedger {
    */
   recordReported(reported: Omit<Admission, 'action'>): void {
     const entry: Admission = { ...reported, action: 'penalise' }
-    this.#recordClaim({ ...entry, cost: 1 })
+    this.recordClaim({ ...entry, cost: 1 })
     this.record(entry)
+  }
+
+  /** A booking is no entry, because its check has one already. */
+  bookingOf(node: NodeId, { rule: name, key, cost, admittedMs }: Report, atMs: number): Booking {
+    const rule = ruleOfLimitsName(name)
+    const limits = this.#individualLimits.named(name)
+    const ruleLimits = this.#individualLimits.ofRule(node, rule)
+    return {
+      atMs,
+      node,
+      rule,
+      key: keyHashHex(key.hi, key.lo),
+      cost,
+      limits,
+      ruleLimits,
+      admittedMs,
+    }
   }
 
   #add(entry: Admission): void {
@@ -140,13 +167,14 @@ export class AdmissionLedger {
    * Everything that would change the tokens of a key gives it the limits that it contains, even if
    * it is refused.
    */
-  #recordClaim(decision: Admission): void {
+  recordClaim(decision: Admission): void {
     const { rule, key, node, limits, ruleLimits } = decision
     if (!this.#individualLimits.areUsed || !changesKey(decision)) return
     const name = `${rule}/${key}`
     const last = this.#claims.get(name)
     if (last === undefined && limits === undefined && ruleLimits === undefined) return
-    if (last?.node === node && last.limits === limits && last.ruleLimits === ruleLimits) return
+    const isSameDecider = last?.node === node || decision.isAtOnce
+    if (last && isSameDecider && last.limits === limits && last.ruleLimits === ruleLimits) return
     const claim: Admission = { ...decision, cost: 0, action: 'claim' }
     this.#claims.set(name, claim)
     this.#add(claim)
@@ -172,7 +200,7 @@ export class AdmissionLedger {
         const entry = this.#entryOf(check, from, atMs, delayMs)
         const isApplied = hasEffect(check.action, verdict)
         if (isApplied && this.#takeRelayed(entry)) continue
-        this.#recordClaim(entry)
+        this.recordClaim(entry)
         if (!isApplied) continue
         this.record(entry)
         if (lease === undefined) continue
@@ -201,6 +229,7 @@ export class AdmissionLedger {
       delayMs: modifiers?.maxWaitMs === undefined ? undefined : delayMs,
       isLowPriority: modifiers?.isLowPriority,
       lease: undefined,
+      isAtOnce: false,
     }
   }
 

@@ -27,6 +27,7 @@ export const FEATURES = [
   'adapt',
   'priority',
   'leases',
+  'overshoot',
   'local mode',
   'regions',
   'per region',
@@ -92,6 +93,7 @@ export class FeatureMeetings {
     if (ruleLimits !== undefined) features.add('rule change')
     if (action === 'drain' || action === 'reset' || action === 'refund') features.add(action)
     if (entry.lease !== undefined) features.add('leases')
+    if (entry.isAtOnce) features.add('overshoot')
     if (entry.delayMs !== undefined) features.add('waiting')
     if (rule.regions === 'each') features.add('per region')
     if (this.#world.host(node).percentOf(rule.name) === 100) return

@@ -13,6 +13,7 @@ export class ObserverList implements Handlers {
   readonly onAnswer: Handlers['onAnswer'] = []
   readonly onAdmission: Handlers['onAdmission'] = []
   readonly onLeaseIssued: Handlers['onLeaseIssued'] = []
+  readonly onBooking: Handlers['onBooking'] = []
   readonly onAdjustment: Handlers['onAdjustment'] = []
   readonly onClaim: Handlers['onClaim'] = []
   readonly onReservationExpiry: Handlers['onReservationExpiry'] = []

@@ -5,7 +5,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/check.ts'
 import type { KeyHash } from '../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
-import type { Admission } from './admission-ledger.ts'
+import type { Admission, Booking } from './admission-ledger.ts'
 import type { Fault } from './faults/fault.ts'
 import type { SnapshotReadResult } from './host/snapshots.ts'
 
@@ -70,6 +70,8 @@ export interface Observer {
   onAdmission?(admission: Admission): void
   /** A node has counted tokens now that it leases to another one. */
   onLeaseIssued?(lease: Admission): void
+  /** A node has counted a check now that was admitted at once. */
+  onBooking?(booking: Booking): void
   /** A node has refunded tokens, charged a penalty, or drained or reset a key now. */
   onAdjustment?(deed: Admission): void
   /**

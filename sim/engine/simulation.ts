@@ -9,6 +9,7 @@ import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/che
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
 import { Node } from '../../src/core/node/node.ts'
+import type { Admission as Report } from '../../src/core/node/overshoot/report-channel.ts'
 import {
   type Admission,
   AdmissionLedger,
@@ -312,10 +313,17 @@ export class Simulation implements HostObserver, FaultTarget {
         delayMs: request.maxWaitMs === undefined ? undefined : (answer.delayMs ?? 0),
         isLowPriority: request.priority === 'low',
         lease: undefined,
+        isAtOnce: answer.decidedBy === 'at_once',
       }
       this.ledger.onAnswer(decision, answer, decider)
     }
     for (const notify of this.#observers.onAnswer) notify(seen)
+  }
+
+  onBooked(node: NodeId, report: Report, keepsOtherLimits: boolean): void {
+    const booking = this.ledger.bookingOf(node, report, this.nowMs)
+    if (!keepsOtherLimits) this.ledger.recordClaim(booking)
+    for (const notify of this.#observers.onBooking) notify(booking)
   }
 
   onRuleChange(node: NodeId, rule: Rule): void {

@@ -21,6 +21,7 @@ import {
   withWaiting,
 } from './draw-features.ts'
 import { drawEntryChanges, drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
+import { withOvershoot } from './draw-overshoot.ts'
 import { drawQuotaExperiment } from './draw-quotas.ts'
 import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
@@ -103,7 +104,9 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
     withDemandWeights(drawn, randomStream(seed, 'draw weights')),
     randomStream(seed, 'draw leases'),
   )
-  const rules = isRecorded ? owned : withLocalMode(owned, mixedStream(seed, 'draw local mode'))
+  const rules = isRecorded
+    ? owned
+    : withOvershoot(withLocalMode(owned, mixedStream(seed, 'draw local mode')), seed, nodes)
   const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }

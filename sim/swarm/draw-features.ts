@@ -35,7 +35,7 @@ export function withWaiting(experiment: Experiment): Experiment {
 /** A third of all rules are lowered at times. Some of their clients have a low priority. */
 export function withPercentChanges(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw percents')
-  const rules = publicRules(experiment).filter(({ local }) => !local && chanceOneIn(3, random))
+  const rules = publicRules(experiment).filter((rule) => mayAdapt(rule) && chanceOneIn(3, random))
   if (rules.length === 0) return experiment
   const percentChanges = rules.flatMap(({ name }) =>
     drawChanges(experiment, random, () => ({ rule: name, percent: pick(PERCENTS, random) })),
@@ -51,8 +51,12 @@ export function withPercentChanges(experiment: Experiment): Experiment {
 export function withServices(experiment: Experiment): Experiment {
   const { seed, safetyMs, percentChanges = [] } = experiment
   const random = mixedStream(seed, 'draw services')
-  const rules = publicRules(experiment).filter(({ name, local }) => {
-    return !local && !percentChanges.some(({ rule }) => rule === name) && chanceOneIn(8, random)
+  const rules = publicRules(experiment).filter((one) => {
+    return (
+      mayAdapt(one) &&
+      !percentChanges.some(({ rule }) => rule === one.name) &&
+      chanceOneIn(8, random)
+    )
   })
   if (rules.length === 0) return experiment
   const services = rules.map(({ name }): AdaptiveService => {
@@ -118,10 +122,10 @@ export function withResets(experiment: Experiment): Experiment {
 export function withDrainsAndDebts(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw drains and debts')
   const workload = experiment.workload.map((flow) => {
-    const { limits, local, leases, regions } = ruleOf(experiment, flow)
+    const { limits, local, leases, regions, overshoot } = ruleOf(experiment, flow)
     const { burst } = limits[0] as LimitPolicy
     const added: Correction[] = []
-    if (!local && leases === false && regions !== 'lease' && chanceOneIn(3, random)) {
+    if (!local && !overshoot && leases === false && regions !== 'lease' && chanceOneIn(3, random)) {
       added.push({ type: 'drain', oneIn: pick([1, 20, 500], random) })
     }
     if (chanceOneIn(6, random)) {
@@ -208,6 +212,10 @@ function halves(flow: Flow, option: Pick<Flow, 'maxWaitMs' | 'priority'>): Flow[
     { ...flow, arrivals: half },
     { ...plain, arrivals: half, ...option },
   ]
+}
+
+function mayAdapt({ local, overshoot }: Rule): boolean {
+  return !local && !overshoot
 }
 
 function publicRules({ rules }: Experiment): Rule[] {

@@ -13,6 +13,7 @@ import {
   withRuleChanges,
   withWaiting,
 } from './draw-features.ts'
+import { withOvershoot } from './draw-overshoot.ts'
 import { drawAlgorithm } from './draw-rules.ts'
 import { drawOrigins } from './draw-workload.ts'
 import { overshootBoundOf } from './overshoot-bound.ts'
@@ -55,7 +56,7 @@ export function drawSaturatedExperiment(
   const random = mixedStream(seed, 'draw saturated')
   const safetyMs = Math.min(safetyMsMax, SATURATED_MS_MAX)
   const isPlain = chanceOneIn(2, random)
-  const rule = drawRule(isPlain, random)
+  const rule = withOvershoot([drawRule(isPlain, random)], seed, nodes)[0] as Rule
   const context = { seed, nodes, rules: [rule], safetyMs }
   const flood: Flow = {
     rule: rule.name,
@@ -79,11 +80,19 @@ export function drawSaturatedExperiment(
   }
   const experiment: Experiment = {
     ...flooded,
-    workload: [{ ...flood, ...drawDemand(flooded, rule, random) }],
+    workload: [
+      { ...flood, ...drawDemand(flooded, rule, random) },
+      ...(rule.overshoot ? [quietKeysBeside(flood)] : []),
+    ],
   }
   return isPlain
     ? experiment
     : FEATURE_DRAWS.reduce((one, withFeature) => withFeature(one), experiment)
+}
+
+/** The owner decides a saturated key. These keys are admitted at once when the fault begins. */
+function quietKeysBeside(flood: Flow): Flow {
+  return { ...flood, keys: { name: 'quiet', count: 12 }, arrivals: { type: 'steady', everyMs: 50 } }
 }
 
 function drawRule(isPlain: boolean, random: Random): Rule {

@@ -6,6 +6,7 @@ import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import {
   ALLOTMENT_LIFE_MS,
   localQuota,
+  ruleOvershoot,
   splitOvershoot,
 } from '../checkers/model/documented-bounds.ts'
 import {
@@ -61,6 +62,9 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  * A rule with leases adds the maximum of leased tokens, B/2, for each of these faults. The next
  * decider may not know of the leases, or may consider them drained when they are spent.
  *
+ * With `overshoot: C`, the bound is C without faults. Each fault adds C to its own bound, and a killed
+ * node also loses reports.
+ *
  * A decider may reserve slots for the time W that checks wait, so B stands for B + R·W.
  *
  * In local mode, (N - 1)·q + 2·e·R covers every fault of the network and every pause. Only members that
@@ -103,16 +107,20 @@ export function overshootBoundOf(experiment: Experiment): BoundOf {
       const order = placement.preferenceList(Number.parseInt(key.slice(0, 8), 16), experiment.nodes)
       return allowancesOf(experiment, windows, { rule, key, limit, order })
     })
-    return allowances.reduce((sum, one) => {
-      const applies = readyMs + one.fromMs <= untilMs && readyMs + one.untilMs >= fromMs
-      return applies ? sum + one.tokens : sum
-    }, 0)
+    const sum = { tokens: 0, ofFaults: 0, healthy: 0 }
+    for (const one of allowances) {
+      if (readyMs + one.fromMs > untilMs || readyMs + one.untilMs < fromMs) continue
+      sum[one.kind ?? 'tokens'] += one.tokens
+    }
+    return sum.tokens + Math.max(sum.healthy, sum.ofFaults)
   }
 }
 
 /** Tokens that may be admitted above a limit in a period. Times count from when the cluster is ready. */
 interface Allowance {
   readonly tokens: number
+  /** For `overshoot`: each fault has it once, in place of the healthy cluster. */
+  readonly kind?: 'healthy' | 'ofFaults'
   readonly fromMs: number
   readonly untilMs: number
 }
@@ -167,8 +175,19 @@ function allowancesOf(
   const quotaTokens = hasQuotas(experiment, rule.name)
     ? Math.max(...allLimits.flat().map(({ burst }) => burst))
     : 0
+  const overshoot = Math.max(...allLimits.map((limits) => ruleOvershoot(rule, limits)))
+  const ofReports: Allowance[] = [
+    { ...ALWAYS, kind: 'healthy', tokens: overshoot },
+    ...ofDeciders.map((one) => ({ ...one, kind: 'ofFaults', tokens: overshoot }) as const),
+    ...windows.map((window) => ({
+      tokens: lostReportTokens(overshoot, window, order, windows),
+      fromMs: window.fromMs,
+      untilMs: window.untilMs + aftermathMs(experiment, rule),
+    })),
+  ]
   return [
     ...ofDeciders,
+    ...(overshoot > 0 ? ofReports : []),
     ...from(
       ofDeciders.map(({ fromMs }) => fromMs),
       highest((cost) => cost.windowPhaseTokens),
@@ -176,6 +195,20 @@ function allowancesOf(
     ...from(stepsMs, highest(clockTokens) - tokensBeforeSteps),
     { ...ALWAYS, tokens: tokensBeforeSteps + lateGrantTokens + quotaTokens },
   ]
+}
+
+/** A killed node loses its cap of a key, or twice the `overshoot` if it owns the key. */
+function lostReportTokens(
+  overshoot: number,
+  window: FaultWindow,
+  order: readonly NodeId[],
+  windows: readonly FaultWindow[],
+): number {
+  if (!changesMembers(window.fault) || window.fault.type === 'start') return 0
+  if (affectsKey(window, order, windows)) return 2 * overshoot
+  const others = windows.filter((one) => one !== window && overlaps(window, one, RECOVERY_GRACE_MS))
+  const missing = new Set(others.flatMap(({ nodes }) => nodes)).size
+  return Math.ceil(overshoot / Math.max(1, order.length - 1 - missing))
 }
 
 /** The time from the end of a fault until the end of its allowance. */

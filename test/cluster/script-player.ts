@@ -1,6 +1,7 @@
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Message } from '../../cluster/message.ts'
 import type { OutboundMessage } from '../../cluster/outbox.ts'
+import type { OvershootSyncMessage } from '../../cluster/overshoot/overshoot-message.ts'
 import { limitFraction, partitionLimit } from '../../cluster/partition/partition-policy.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
@@ -18,9 +19,12 @@ const RULE: Rule = {
  */
 export function playScript(script: string): string {
   const lines = script.split(/\r?\n/).filter((line) => !line.startsWith(' '))
-  const size = /^cluster (\d+)/m.exec(script)?.[1]
+  const [, size, tokens] = /^cluster (\d+)(?: with overshoot (\d+))?/m.exec(script) ?? []
   if (size === undefined) throw new Error('begin the script with a line such as "cluster 3"')
-  const player = new Player(Number(size))
+  const player = new Player(
+    Number(size),
+    tokens ? { ...RULE, overshoot: { tokens: +tokens } } : RULE,
+  )
   return lines
     .flatMap((line) => {
       const output = /^(#|$|cluster )/.test(line) ? [] : player.play(line)
@@ -40,8 +44,8 @@ class Player {
   readonly #views = new Map<NodeId, Map<string, string>>()
   readonly #output: string[] = []
 
-  constructor(nodes: number) {
-    const cluster = settledCluster({ nodes, rules: [RULE] })
+  constructor(nodes: number, rule: Rule) {
+    const cluster = settledCluster({ nodes, rules: [rule] })
     cluster.advance(3_000)
     this.#cluster = cluster
     this.#startMs = cluster.nowMs
@@ -61,8 +65,11 @@ class Player {
     if (command === undefined) throw new Error(`unknown command "${name}": see scripts/README.md`)
     command()
     this.#cluster.pump()
-    for (const id of this.#running)
-      this.#cluster.node(id).replica.membership.checkInvariants(this.#cluster.nowMs)
+    for (const id of this.#running) {
+      const { replica, overshoot } = this.#cluster.node(id)
+      replica.membership.checkInvariants(this.#cluster.nowMs)
+      overshoot.sync.checkInvariants()
+    }
     return this.#output.splice(0)
   }
 
@@ -125,8 +132,12 @@ class Player {
   }
 
   #check(id: NodeId, key: string, cost: number): void {
-    const { reason, remaining, consistency, owner } = this.#cluster.check(id, { key, cost })
-    this.#print(`${id} answers ${reason}, ${consistency}: ${remaining} left, owner ${owner}`)
+    const { reason, remaining, consistency, owner, decidedBy } = this.#cluster.check(id, {
+      key,
+      cost,
+    })
+    const verb = decidedBy === 'at_once' ? 'answers at once' : 'answers'
+    this.#print(`${id} ${verb} ${reason}, ${consistency}: ${remaining} left, owner ${owner}`)
   }
 
   #viewOf(id: NodeId): Map<string, string> {
@@ -181,9 +192,21 @@ function describe(message: Message): string {
   const details = [...states].map(([state, ids]) => `${ids} ${state}`)
   if ('counts' in message && message.counts.blocks.length > 0) details.push('counts')
   if (message.type === 'heartbeat' && message.needsSignOfLife) details.push('needs a sign of life')
+  if (message.type === 'overshoot-sync') details.push(...describeSync(message))
   for (const { id, evidence, vote } of ('absences' in message && message.absences) || []) {
     const percent = Math.round(100 * vote.part)
     details.push(evidence.length > 0 ? `${id} ${evidence}` : `${id} has ${percent} % of the votes`)
   }
   return details.length > 0 ? `${message.type} (${details.join('; ')})` : message.type
+}
+
+function describeSync(message: OvershootSyncMessage): string[] {
+  const { stage, reports, acknowledgedId, returnedIds, nearKeys } = message
+  return [
+    stage,
+    ...reports.map(({ id, cost }) => `report ${id} of cost ${cost}`),
+    ...(acknowledgedId > 0 ? [`acknowledges ${acknowledgedId}`] : []),
+    ...returnedIds.map((id) => `returns ${id}`),
+    ...(nearKeys.length > 0 ? [`near keys: ${nearKeys.length}`] : []),
+  ]
 }

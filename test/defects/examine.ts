@@ -10,11 +10,11 @@ import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { FLEET_DAY } from './fleets.ts'
-import { OVERSHOOT_RUN } from './overshoot.ts'
+import { OVERSHOOT_RUN, OVERSHOOT_SWARMS } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
-  /** A scenario, `SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, or the file of a saved regression. */
+  /** A scenario, `SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, one of the `OVERSHOOT_SWARMS`, or the file of a saved regression. */
   readonly name: string
   readonly seed: number
 }
@@ -39,6 +39,11 @@ export function examine({ name, seed }: Trial): readonly Violation[] {
 }
 
 function experimentOf(name: string, seed: number): { experiment: Experiment; bound: BoundOf } {
+  const fault = Object.entries(OVERSHOOT_SWARMS).find(([, swarm]) => swarm === name)?.[0]
+  if (fault !== undefined) {
+    const experiment = drawWithOvershoot(fault, seed)
+    return { experiment, bound: overshootBoundOf(experiment) }
+  }
   if (name === SWARM || name.endsWith('.json')) {
     const experiment =
       name === SWARM ? drawExperiment(seed) : readExperiment(join('test/sim/regressions', name))
@@ -49,6 +54,16 @@ function experimentOf(name: string, seed: number): { experiment: Experiment; bou
   // Admissions are whole tokens, so an excess of less than one token is none.
   const bound = scenario.bound(setting) + 1
   return { experiment: scenario.experiment(seed, setting), bound: () => bound }
+}
+
+/** The first experiment of the swarm from the seed `1000 * seed` on that has `overshoot` and only this fault. */
+function drawWithOvershoot(fault: string, seed: number): Experiment {
+  for (let next = 1_000 * seed; ; next++) {
+    const experiment = drawExperiment(next)
+    const { rules, faults } = experiment
+    const types = faults.map(({ type }) => type).filter((type) => !['start', 'heal'].includes(type))
+    if (rules[0]?.overshoot !== undefined && types.join() === fault) return experiment
+  }
 }
 
 /**

@@ -3,6 +3,13 @@ import type { Defect } from './defect.ts'
 /** A random run of `test/oracles/overshoot`, drawn from the seed. */
 export const OVERSHOOT_RUN = 'overshoot'
 
+/** The experiments of the swarm that have `overshoot` and one fault. */
+export const OVERSHOOT_SWARMS = {
+  kill: 'swarm with a kill',
+  pause: 'swarm with a pause',
+  split: 'swarm with a split',
+} as const
+
 /** Mistakes in rules with `overshoot`. */
 export const OVERSHOOT: readonly Defect[] = [
   {
@@ -85,6 +92,68 @@ export const OVERSHOOT: readonly Defect[] = [
         file: 'src/core/node/overshoot/overshoot-sync.ts',
         find: 'const { hi } = admission.key',
         replace: "if (self.state === 'left') continue\nconst { hi } = admission.key",
+      },
+    ],
+    scenarios: [OVERSHOOT_RUN],
+  },
+  {
+    name: 'reports-die-with-owner',
+    breaks: 'the reports that a killed owner has not got are dropped',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        find: 'peer.onLinkDown()',
+        replace:
+          'peer.onLinkDown()\nfor (const one of peer.outgoing.takeUnsent()) this.#release(one)',
+      },
+    ],
+    scenarios: [OVERSHOOT_SWARMS.kill],
+  },
+  {
+    name: 'paused-owner-drops-reports',
+    breaks: 'an owner acknowledges reports that it cannot book yet after a pause',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        find: 'if (!this.#owner.decides(hi, nowMs) ||',
+        replace:
+          'if (!this.#replica.canDecide(nowMs)) return true\nif (!this.#owner.decides(hi, nowMs) ||',
+      },
+    ],
+    scenarios: [OVERSHOOT_SWARMS.pause],
+  },
+  {
+    name: 'at-once-ignores-share',
+    breaks: 'a side of a split admits at once although it has only a share',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot.ts',
+        find: 'nowMs).limit) === 1',
+        replace: 'nowMs).limit) >= 0',
+      },
+    ],
+    scenarios: [OVERSHOOT_SWARMS.split],
+  },
+  {
+    name: 'former-tier-forgotten',
+    breaks: 'a check in a higher tier lets peers admit a used-up key again',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-owner.ts',
+        find: 'isAllotted || this.formerLimits.isNear(key, nowMs)',
+        replace: 'isAllotted',
+      },
+    ],
+    scenarios: [OVERSHOOT_RUN],
+  },
+  {
+    name: 'reports-of-missing-rule-lost',
+    breaks: 'an owner drops the reports of a rule that is missing for a moment',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        find: ' || !this.#owner.knowsLimits(rule)) return',
+        replace: ') return',
       },
     ],
     scenarios: [OVERSHOOT_RUN],

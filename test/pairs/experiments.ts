@@ -30,6 +30,7 @@ const FEATURES: Readonly<Record<SimulatedFeature, Feature | undefined>> = {
   adapt: 'adapt',
   priority: undefined,
   leases: 'leases',
+  overshoot: 'overshoot',
   'local mode': 'local',
   regions: 'regions',
   'per region': 'per_region',

@@ -103,7 +103,9 @@ function describeMissing(
     const gossiped = counts[slice - firstSlice] ?? 0
     // A full count has no room for what a quota admits beside a penalty.
     const countMax = hasQuotas(experiment, rule) ? slicing.sliceCountMax : tokens
-    if (gossiped >= Math.min(countMax, tokens - (penalties[index] as number))) return []
+    const missing = Math.min(countMax, tokens - (penalties[index] as number)) - gossiped
+    // Reports without room count under other actors of the node.
+    if (missing <= 0 || missing <= key.bookedFor((ms) => sliceAt(slicing, ms) === slice)) return []
     return [
       `${from} sent ${gossiped} of ${rule}/${key.hashHex} in slice ${slice} (limit ${limit}), but had admitted ${tokens}`,
     ]

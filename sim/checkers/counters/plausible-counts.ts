@@ -12,7 +12,7 @@ import type { Oracle } from '../oracle.ts'
  * Invariant 23 for counts that no honest author writes. Whatever peers send, a node never holds
  *
  * - a count above B + R·slice plus the refunds in that slice: no decider can admit more in one
- *   slice. A process that has taken penalties has several actors, each with such a count
+ *   slice. A process that has taken penalties or reports has several actors, each with such a count
  * - a slice that begins more than `CLOCK_AHEAD_MS_MAX` ahead of the node's clock
  *
  * A slice that began before the node started, or while nodes had different versions of any rule, has no
@@ -78,7 +78,8 @@ function implausibleCount(
   for (const actorCounts of counts) {
     const { node, tokens, credit } = actorCounts
     if (credit === true) continue
-    const actors = key.actor(actorCounts)?.penalties.size ? OWN_ACTORS.length : 1
+    const mayExceed = key.hasBookings || key.actor(actorCounts)?.penalties.size
+    const actors = mayExceed ? OWN_ACTORS.length : 1
     const at = tokens.findIndex(
       (count, slice) =>
         count > sliceTokensMax(limit.policy) &&

@@ -1,14 +1,15 @@
 import type { CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
-import { leasedRulesOf } from '../../engine/experiment.ts'
+import { type Experiment, leasedRulesOf } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { ClientAnswer } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
-import { sliceMsOf } from '../model/count-retention.ts'
+import { sliceMsOf, sliceStartMs } from '../model/count-retention.ts'
 import {
   appliesTo,
   hasSlots,
+  isDraining,
   isSliding,
   type Meter,
   meterOf,
@@ -41,6 +42,8 @@ import { drainedInLease } from './lease-limits.ts'
  * is too high by the leased tokens that are never spent. Refunds do not lower this X, because the
  * tokens may be leased.
  *
+ * With `overshoot`, an admission may raise the meter by that many tokens above B.
+ *
  * When a key gets other limits, both kinds of X contain what it has used before, up to the new burst.
  * Refusals that may be older than the change, or than the exact level, are not checked.
  *
@@ -71,7 +74,7 @@ export const healthyExactness: Oracle = {
         const key = model.keyOf(entry)
         if (lease === undefined) sliceMeters.admit(key, world.nowMs, cost)
         if (!judges(steady.isExact(key, cost) && canBeExact, 'admissions')) return
-        const excess = excessTokens(key, world.nowMs + key.slotMs(entry))
+        const excess = excessTokens(key, world.nowMs + key.slotMs(entry)) - key.overshoot
         if (excess <= ROUNDING || !steady.isApplicable) return
         steady.reportIfUndisturbed(() => {
           // The node reports refunds of the same turn only after the admission.
@@ -113,11 +116,27 @@ export const healthyExactness: Oracle = {
         steady.reportIfUndisturbed(() => {
           // The node reports admissions of the same turn only after the refusal.
           const left = sliceMeters.leastRoom(key, world.nowMs, lateMs, refundsMs)
-          if (left >= needed) report(describeRefusal(clientAnswer, left))
+          const delayed = delayedTokens(key, world.nowMs - lateMs, experiment)
+          if (left - delayed >= needed) report(describeRefusal(clientAnswer, left))
         })
       },
     }
   },
+}
+
+/**
+ * A report counts for the time at which its check would have reached the owner. So its tokens drain later
+ * by the delay of the link, or slip into the first slice of a window.
+ */
+function delayedTokens(key: ReferenceKey, atMs: number, { network }: Experiment): number {
+  if (!key.hasBookings) return 0
+  const delayMs = (network?.delay?.maxMs ?? 2) + 1
+  const byLimit = key.policies.map((policy) => {
+    if (isDraining(policy)) return ratePerMs(policy) * delayMs
+    const startMs = sliceStartMs(policy, atMs - (isSliding(policy) ? policy.rate.periodMs : 0))
+    return key.bookedFor((ms) => ms >= startMs && ms <= startMs + delayMs)
+  })
+  return Math.max(...byLimit)
 }
 
 /** The room with which a check has to be admitted. */

@@ -39,6 +39,8 @@ interface KeyTally {
   admitted: number
   /** Intervals with enough demand. */
   busyIntervals: number
+  /** The debt of an `overshoot` when the tally began. The key pays it back first. */
+  readonly owed: number
 }
 
 /**
@@ -67,12 +69,18 @@ export const rateAfterRecovery: Oracle = {
     const tallies = new Map<ReferenceKey, KeyTally>()
     const tallyOf = (key: ReferenceKey) =>
       getOrCreate(tallies, key, () => {
-        return { sinceMs: world.nowMs, requested: 0, admitted: 0, busyIntervals: 0 }
+        return {
+          sinceMs: world.nowMs,
+          requested: 0,
+          admitted: 0,
+          busyIntervals: 0,
+          owed: debtOf(key, world.nowMs),
+        }
       })
     const checkRate = (
       key: ReferenceKey,
       policy: LimitPolicy,
-      { sinceMs, busyIntervals, admitted }: KeyTally,
+      { sinceMs, busyIntervals, admitted, owed }: KeyTally,
     ) => {
       const durationMs = measuredMs(policy)
       const share = Math.min(...timeline.percentsOf(key.rule)) / 100
@@ -91,7 +99,7 @@ export const rateAfterRecovery: Oracle = {
         busyIntervals < Math.floor(durationMs / OBSERVER_INTERVAL_MS) ||
         expected < EXPECTED_TOKENS_MIN
       if (!judges(!isExcused)) return
-      if (admitted >= expected * RATE_SHARE_MIN - 1) return
+      if (admitted >= (expected - owed) * RATE_SHARE_MIN - 1) return
       report(`${admitted} of ${key.name} were admitted in ${durationMs} ms instead of ${expected}`)
     }
     return {
@@ -123,6 +131,11 @@ export const rateAfterRecovery: Oracle = {
       },
     }
   },
+}
+
+function debtOf({ meters, policies, overshoot }: ReferenceKey, nowMs: number): number {
+  const excess = (meters[0]?.levelAt(Math.floor(nowMs)) ?? 0) - (policies[0]?.burst ?? 0)
+  return Math.max(0, Math.min(overshoot, excess))
 }
 
 function isMeasurable({ name }: Rule, experiment: Experiment): boolean {

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { turnMsMax } from '../model/documented-bounds.ts'
 import { InFlightChecks } from '../model/in-flight-checks.ts'
 import { ROUNDING } from '../model/meter.ts'
 import type { ReferenceKey } from '../model/reference-model.ts'
@@ -16,6 +17,9 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * burst. This is not checked while nodes have different rules or remember a decision from that time: the
  * burst is that of the node that was asked, and `remaining` that of the decider. Nor is it checked for the
  * answer that gives a key other limits. An automatic lease repeats what the owner had left when it issued it.
+ *
+ * With `overshoot`, the owner lacks up to that many tokens. A node that answers at once also lacks what the key
+ * has used since the owner's last heartbeat.
  */
 export const remainingTokens: Oracle = {
   invariant: 21,
@@ -34,7 +38,7 @@ export const remainingTokens: Oracle = {
       tolerance = 0,
     ) => {
       if (world.individualLimits.ofRule(node, key.rule) !== key.ruleLimits) return
-      const room = roomOf(context, key, limitIndex) + tolerance
+      const room = roomOf(context, key, limitIndex) + tolerance + key.overshoot
       if (remaining <= room || !steady.isExact(key, 0) || !steady.isApplicable) return
       steady.reportIfUndisturbed(() => {
         const available = room + key.refundedSince(world.nowMs)
@@ -68,7 +72,9 @@ export const remainingTokens: Oracle = {
         if (decider !== node || decidedBy === 'cache' || isFromEarlier) return
         const key = model.findByText(request.rule, request.key)
         if (key === undefined || remaining === 0 || request.limits !== key.limits) return
-        checkRemaining(node, key, limitIndex, remaining)
+        const heardMs = world.nowMs - turnMsMax(world.nodeIds.length, context.gossipIntervalMs)
+        const unheard = decidedBy === 'at_once' ? key.usedSince(heardMs) : 0
+        checkRemaining(node, key, limitIndex, remaining, unheard)
       },
       onEvent(node, event) {
         if (event.type === 'link' && !event.up) inFlight.removeLink(node, event.peer)

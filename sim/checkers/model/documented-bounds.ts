@@ -1,4 +1,4 @@
-import type { OnPartition } from '../../../src/core/limiter/policy.ts'
+import type { LimitPolicy, OnPartition, Rule } from '../../../src/core/limiter/policy.ts'
 
 // Formulas of docs/internals/proofs.md. Nodes compute them, too, and the oracles do not rely on that.
 
@@ -46,4 +46,24 @@ export function splitOvershoot(
 /** q = ⌊B/N⌋: the tokens by which a node in local mode may be ahead of another one. */
 export function localQuota(burst: number, members: number): number {
   return Math.floor(burst / members)
+}
+
+/** C: the `overshoot` of a rule for a key with these limits. It is 0 where only the owner can decide. */
+export function ruleOvershoot({ overshoot }: Rule, limits: readonly LimitPolicy[]): number {
+  if (overshoot === undefined || limits.some(needsOwner)) return 0
+  const burst = Math.min(...limits.map((limit) => limit.burst))
+  const tokens = 'tokens' in overshoot ? overshoot.tokens : (burst * overshoot.percent) / 100
+  return Math.min(burst, Math.floor(tokens))
+}
+
+export function needsOwner({ algorithm, rate }: LimitPolicy): boolean {
+  if (algorithm?.type === 'fixed-window')
+    return algorithm.opens === 'first-hit' && rate.periodMs < 60_000
+  return algorithm?.type === 'leaky-bucket' || algorithm?.type === 'concurrency'
+}
+
+/** The longest time between two heartbeats to one peer, which carry reports and near keys. */
+export function turnMsMax(members: number, gossipIntervalMs: number): number {
+  const rounds = members > 8 ? 2 * Math.ceil((members - 1) / 3) : 1
+  return (rounds + 1) * gossipIntervalMs
 }

@@ -98,6 +98,12 @@ export class KeyMeters {
     })
   }
 
+  /** The tokens of admissions and penalties since this time, without those that were refunded. */
+  usedSince(fromMs: number): number {
+    const first = this.#uses.findLastIndex(({ atMs }) => atMs < fromMs) + 1
+    return this.#uses.slice(first).reduce((tokens, { cost }) => tokens + cost, 0)
+  }
+
   /** The key is like a new one. */
   reset(): void {
     this.#uses.length = 0

@@ -4,9 +4,15 @@ import { type Slicing, sliceAt } from '../../../crdt/sliced-counter.ts'
 import type { KeyHash } from '../../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { ruleOfLimitsName } from '../../../src/core/limiter/tables/limits-name.ts'
-import { type Admission, isAdmittedCheck, keyHashHex } from '../../engine/admission-ledger.ts'
+import {
+  type Admission,
+  type Booking,
+  isAdmittedCheck,
+  keyHashHex,
+} from '../../engine/admission-ledger.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import type { Simulation } from '../../engine/simulation.ts'
+import { ruleOvershoot } from './documented-bounds.ts'
 import { type DecidedLimits, KeyMeters } from './key-meters.ts'
 import type { Change } from './meter.ts'
 
@@ -41,6 +47,7 @@ export class ReferenceKey extends KeyMeters {
    * tokens that do not drain yet. The refund may then be smaller in the counts.
    */
   inexactRefundMs = Number.NEGATIVE_INFINITY
+  readonly #bookings: Booking[] = []
   /** The last drain. */
   drainedMs = Number.NEGATIVE_INFINITY
   /** Meters with only the use since `fromMs`: see `allowances.ts`. */
@@ -48,11 +55,11 @@ export class ReferenceKey extends KeyMeters {
     fromMs: Number.NEGATIVE_INFINITY,
     use: this,
   }
-  readonly #firstRule: Pick<Rule, 'name' | 'limits'>
+  readonly #firstRule: Rule
   #hasLeases = false
   readonly #refunds: { readonly atMs: number; readonly cost: number }[] = []
 
-  constructor(rule: Pick<Rule, 'name' | 'limits'>, name: string) {
+  constructor(rule: Rule, name: string) {
     super(rule)
     this.#firstRule = rule
     this.rule = rule.name
@@ -83,6 +90,11 @@ export class ReferenceKey extends KeyMeters {
   override reset(): void {
     super.reset()
     if (this.recent.use !== this) this.recent.use.reset()
+  }
+
+  /** The tokens that the key may get above its present limits in a healthy cluster. */
+  get overshoot(): number {
+    return ruleOvershoot(this.#firstRule, this.policies)
   }
 
   get hasRefunds(): boolean {
@@ -136,8 +148,8 @@ export class ReferenceKey extends KeyMeters {
   apply(entry: Admission, self: Actor, ownMs: number): void {
     const { atMs, cost } = entry
     const wholeMs = Math.floor(atMs)
-    if (entry.lease?.type === 'spent') {
-      // The counts of the node that issued the lease contain it.
+    if (entry.lease?.type === 'spent' || entry.isAtOnce) {
+      // Another node counts it: the one that has issued the lease, or that books the report.
       this.use('admitted', wholeMs, cost)
       return
     }
@@ -173,6 +185,27 @@ export class ReferenceKey extends KeyMeters {
     if (isPenalty || this.slotMs(entry) > 0) actor.penalties.add(actor.costs.length)
     actor.timesMs.push(ownMs)
     actor.costs.push(cost)
+  }
+
+  /** Inserts a report among the events of `self`. An earlier refund or penalty may leave less to count. */
+  book(booking: Booking, self: Actor): void {
+    const { timesMs, costs, penalties } = this.actor(self) ?? this.#addActor(self)
+    const at = timesMs.findLastIndex((timeMs) => timeMs <= booking.admittedMs) + 1
+    for (let later = timesMs.length - 1; later >= at; later--)
+      if (penalties.delete(later)) penalties.add(later + 1)
+    timesMs.splice(at, 0, booking.admittedMs)
+    costs.splice(at, 0, booking.cost)
+    if (this.hasRefunds || penalties.size > 0) penalties.add(at)
+    this.#bookings.push(booking)
+  }
+
+  get hasBookings(): boolean {
+    return this.#bookings.length > 0
+  }
+
+  /** Tokens of the reports that count for one of these times. */
+  bookedFor(isIncluded: (admittedMs: number) => boolean): number {
+    return this.#bookings.reduce((sum, one) => sum + (isIncluded(one.admittedMs) ? one.cost : 0), 0)
   }
 
   #hasPenaltiesInUse(atMs: number): boolean {
@@ -216,6 +249,8 @@ export class ReferenceModel {
       onLeaseIssued: onEntry,
       onAdjustment: onEntry,
       onClaim: onEntry,
+      onBooking: (booking) =>
+        this.keyOf(booking).book(booking, currentActorOf(world, booking.node)),
       onRuleChange: (_, { name }) => {
         for (const key of this.#byHashHex.get(name)?.values() ?? []) key.onRuleChange(world.nowMs)
       },
@@ -255,7 +290,7 @@ export class ReferenceModel {
 
   #addKey(ruleName: string, name: string): ReferenceKey {
     const rule = this.#rules.get(ruleName)
-    const key = new ReferenceKey({ name: ruleName, limits: rule?.limits ?? [] }, name)
+    const key = new ReferenceKey(rule ?? { name: ruleName, limits: [] }, name)
     getOrCreate(this.#byHashHex, ruleName, () => new Map()).set(name, key)
     if (rule?.isInternal !== true) this.keys.push(key)
     return key

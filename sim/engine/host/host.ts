@@ -12,6 +12,7 @@ import type { Adaptation, Answer, Rejection } from '../../../src/core/limiter/ch
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { DisciplinedClock } from '../../../src/core/node/disciplined-clock.ts'
 import type { Node, PendingAnswer } from '../../../src/core/node/node.ts'
+import type { Admission } from '../../../src/core/node/overshoot/report-channel.ts'
 import { type ByzantineBehaviour, encodeByzantine } from '../faults/byzantine.ts'
 import type { FrameDecoder } from '../network/frame-decoder.ts'
 import type { ClientRequest } from '../observer.ts'
@@ -29,6 +30,8 @@ export interface HostObserver {
   onSend(from: NodeId, outbound: OutboundMessage, frameBytes: number): void
   /** A check that a client sent to this node is answered. `decider` is the node that decided. */
   onAnswer(check: ClientRequest, answer: Answer | Rejection, decider: NodeId): void
+  /** The node counts a check that was admitted at once. */
+  onBooked(node: NodeId, report: Admission, keepsOtherLimits: boolean): void
   onEvent(node: NodeId, event: ClusterEvent): void
   onRuleChange(node: NodeId, rule: Rule): void
   onPercentChange(node: NodeId, rule: string, percent: number): void
@@ -124,6 +127,7 @@ export class Host {
     this.#clock = dependencies.clock
     this.#decoder = dependencies.decoder
     this.#observer = dependencies.observer
+    this.node.overshoot.owner.onBooked = (...booked) => this.#observer.onBooked(this.#id, ...booked)
     this.#disk = dependencies.disk
     this.#snapshots = new Snapshots(this.node.limiter, this.#disk, this.nowMs)
     const restored = this.#snapshots.restore(this.nowMs)
@@ -324,6 +328,7 @@ export class Host {
     if (this.#worldMs() < this.#nextInvariantsMs) return
     this.#nextInvariantsMs = this.#worldMs() + 1_000
     this.node.replica.membership.checkInvariants(this.nowMs)
+    this.node.overshoot.sync.checkInvariants()
   }
 
   #followWallClock(): void {

@@ -63,17 +63,28 @@ export function restoreExperiment(experiment: Experiment): Experiment {
  * functions that read them again for each other set.
  */
 export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false): Rule[] {
-  return rules.map((rule) => ({
-    name: rule.name,
-    limits: rule.limits.map(restoreLimit),
-    onPartition: rule.onPartition ?? 'majority',
-    partitionWeights: rule.partitionWeights ?? 'nodes',
-    ...((rule.leases !== undefined || !hasAutomaticLeases) && { leases: rule.leases ?? false }),
-    local: rule.local ?? false,
-    ...(rule.regions && { regions: rule.regions }),
-    acceptsLimits: rule.acceptsLimits ?? false,
-    individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),
-  }))
+  return rules.map((rule) => {
+    const restored = {
+      name: rule.name,
+      limits: rule.limits.map(restoreLimit),
+      onPartition: rule.onPartition ?? 'majority',
+      partitionWeights: rule.partitionWeights ?? 'nodes',
+      leases: hasAutomaticLeases ? rule.leases : (rule.leases ?? false),
+      local: rule.local ?? false,
+      regions: rule.regions,
+      acceptsLimits: rule.acceptsLimits ?? false,
+      individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),
+      overshoot: rule.overshoot,
+      tierLimits: rule.tierLimits?.map((limits) => limits.map(restoreLimit)),
+      hasPlans: rule.hasPlans,
+      isIdle: rule.isIdle,
+      isMissing: rule.isMissing,
+      hasUnknownLimits: rule.hasUnknownLimits,
+      // Simulated clients settle their reservations themselves, so they use the internal rule for that.
+      isInternal: undefined,
+    } satisfies { readonly [Name in keyof Required<Rule>]: Rule[Name] }
+    return restored as unknown as Rule
+  })
 }
 
 /** The same for changed rules. Equal rules are the same object. */

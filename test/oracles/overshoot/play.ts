@@ -64,7 +64,9 @@ class Run {
     })
     this.#fleet.world.addObserver({
       onAnswer: (seen) => {
-        if (seen.request.rule !== 'exact') this.#judge.onAnswer(seen)
+        const { rule, limits } = seen.request
+        const isHigherTier = setting.source === 'tier' && rule === 'quota' && limits === undefined
+        if (rule !== 'exact' && !isHigherTier) this.#judge.onAnswer(seen)
       },
     })
   }
@@ -86,6 +88,8 @@ class Run {
       mostPods = Math.max(mostPods, ready.length)
     }
     this.#isPaused = true
+    this.#askInHigherTier()
+    this.#removeRuleBriefly()
     this.#waitForTurns(6)
     for (const key of [...ACCOUNTS, ...this.#rareAccounts])
       this.#send(this.#anyPod, 'account', key, 0)
@@ -176,6 +180,33 @@ class Run {
       world.changeRule({ atMs: 0, node, rule })
       world.runFor(this.#random.nextInt(200))
     }
+    world.changeRule({ atMs: 0, rule })
+  }
+
+  /** The limits of the rule itself are ten times as high as those of the tier. */
+  #askInHigherTier(): void {
+    if (this.#setting.source !== 'tier') return
+    const key = 'in two tiers'
+    this.#waitForTurns(3)
+    this.#useUp('quota', key)
+    for (const cost of [0, 1]) {
+      this.#waitForTurns(2)
+      this.#fleet.world.sendRequest(this.#anyPod, { rule: 'quota', key, cost })
+      this.#waitForTurns(2)
+      this.#askAllPods('quota', key)
+    }
+  }
+
+  /** The rule goes missing while all pods hold admissions of it. */
+  #removeRuleBriefly(): void {
+    const { world } = this.#fleet
+    const rule = accountRule(this.#setting, this.#steps.push('remove a rule for a moment'))
+    this.#waitForTurns(3)
+    this.#useRareAccounts()
+    world.runFor(2 * this.#setting.delayMs + 1)
+    const { overshoot: _, ...counter } = rule
+    world.changeRule({ atMs: 0, rule: { ...counter, isIdle: true, isMissing: true } })
+    world.runFor(this.#random.nextInt(3_000))
     world.changeRule({ atMs: 0, rule })
   }
 

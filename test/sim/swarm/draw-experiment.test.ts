@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { findExperimentErrors } from '../../../sim/command/experiment-errors.ts'
 import { type Experiment, keyHashHexOf, nodesOf } from '../../../sim/engine/experiment.ts'
 import { individualPolicies } from '../../../sim/engine/workload/individual-limits.ts'
+import { restoreExperiment } from '../../../sim/engine/workload/repeating-calendar.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
 import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
@@ -106,6 +107,13 @@ describe('a random experiment', () => {
       return faults.length <= 1 && demandPerAllowed(experiment) >= 2
     })
     expect(sharp.length).toBeGreaterThanOrEqual(inRow.length / 2)
+  })
+
+  test('has `overshoot` with a third of the new seeds, also beside leases, and runs with it', () => {
+    const rules = drawn.slice(100).flatMap((one) => restoreExperiment(one).rules[0] ?? [])
+    const withOvershoot = rules.filter(({ overshoot }) => overshoot !== undefined)
+    expect(withOvershoot.length / rules.length).toBeCloseTo(1 / 3, 1)
+    expect(withOvershoot.some(({ leases }) => leases)).toBe(true)
   })
 
   test('is a valid file', () => {
