@@ -66,9 +66,14 @@ const validators = compiledValidators(forNode)
 /** Nodes keep their source text in memory, and editors read the comments of the types. */
 const comments = { jsdoc: false }
 
+const threads = {
+  worker: 'sim/command/workers/worker.ts',
+  'rules-worker': 'src/rules/loading/rules-worker.ts',
+}
+
 const program = await build({
   ...forNode,
-  input: { main: 'src/cli/main.ts', ...libraryEntries() },
+  input: { main: 'src/cli/main.ts', ...threads, ...libraryEntries() },
   output: { comments },
   plugins: [
     http,
@@ -93,16 +98,13 @@ const commonJs = await build({
   },
 })
 
-// Threads of the executable file cannot import other files.
-const threads = [
-  { worker: 'sim/command/workers/worker.ts' },
-  { 'rules-worker': 'src/rules/loading/rules-worker.ts' },
-]
-const workers = await Promise.all(
-  threads.map((input) =>
+// Threads of the executable file cannot import other files, so it gets each as one file. These copies
+// stay out of the npm package, which they would make half a megabyte larger.
+const wholeThreads = await Promise.all(
+  Object.entries(threads).map(([name, source]) =>
     build({
       ...forNode,
-      input,
+      input: { [name]: source },
       plugins: [http, validators],
       output: { codeSplitting: false, comments },
     }),
@@ -130,7 +132,6 @@ replaceFiles(
   new Map([
     ...contentsOf(program),
     ...contentsOf(commonJs),
-    ...workers.flatMap(contentsOf),
     ...contentsOf(page).map(([path, content]) => [`ui/${path}`, content]),
     ...['index.html', 'icon.svg'].map((name) => [
       `ui/${name}`,
@@ -139,6 +140,7 @@ replaceFiles(
     ['ui/style.css', Buffer.concat(styles)],
   ]),
 )
+replaceFiles(resolve(root, 'dist/threads'), new Map(wholeThreads.flatMap(contentsOf)))
 
 function contentsOf({ output }) {
   return output.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source])
