@@ -495,7 +495,22 @@ export class Limiter {
 
   /** See `ReplicatedState.startRepair`. */
   startRepair(requested: readonly RequestedBuckets[]): ScanCursor {
+    // A copy adds rows that belong to the repair, so its end is not known yet.
+    if (this.#copyingRule() !== undefined) return { rule: 0, row: 0 }
     return startRepair(requested, this.#findStore)
+  }
+
+  #copyingRule(): RuleTables | undefined {
+    return [...this.#rules.values()].find(({ isCopying }) => isCopying)
+  }
+
+  /**
+   * Scans do not see the keys in replaced tables, so their steps first complete the copies: see
+   * `CopiedTables`. Returns whether keys may still wait there.
+   */
+  #continueCopies(rowsMax: number, nowMs: number): boolean {
+    this.#copyingRule()?.continueCopy(rowsMax, nowMs)
+    return this.#copyingRule() !== undefined
   }
 
   /** See `ReplicatedState.nextRepairBatch`. A batch fills half a message. */
@@ -506,6 +521,7 @@ export class Limiter {
     nowMs: number,
     filter?: EntryFilter,
   ): ReturnType<typeof nextRepairBatch> {
+    if (this.#continueCopies(rowsMax, nowMs)) return { counts: [], next: cursor }
     const request = { buckets, cursor, rowsMax, numbersMax: this.#options.numbersMax / 2, filter }
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
     return nextRepairBatch(request, { findStore: this.#findStore, actors: this.actors }, writer)
@@ -518,6 +534,7 @@ export class Limiter {
     rowsMax: number,
     nowMs: number,
   ): { counts: Map<NodeId, Counts[]>; next: ScanCursor | undefined } {
+    if (this.#continueCopies(rowsMax, nowMs)) return { counts: new Map(), next: cursor }
     let next: ScanCursor | undefined
     const stores = () =>
       this.tables.map(({ store }) => store).sort((a, b) => retentionMs(b) - retentionMs(a))

@@ -305,8 +305,16 @@ export class RuleTables implements KeyTables {
     return policies.map((policy) => unknownLimit(policy, this.#options.gossipIntervalMs))
   }
 
+  get isCopying(): boolean {
+    return this.#copied.size > 0
+  }
+
+  continueCopy(rowsMax: number, nowMs: number): void {
+    if (this.#copied.sweep(rowsMax, nowMs)) this.#listStores()
+  }
+
   completeCopy(key: KeyHash, nowMs: number): void {
-    if (this.#copied.size > 0) this.#copied.copyKey(key, nowMs)
+    if (this.isCopying) this.#copied.copyKey(key, nowMs)
   }
 
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
@@ -392,7 +400,7 @@ export class RuleTables implements KeyTables {
 
   /** Removes expired entries of former limits, and their tables when they are empty. */
   sweepFormer(rowsMax: number, nowMs: number, reachesAll?: boolean): void {
-    if (this.#copied.sweep(rowsMax, nowMs)) this.#listStores()
+    this.continueCopy(rowsMax, nowMs)
     if (this.#formerLimits.some(({ untilMs }) => nowMs >= untilMs)) {
       this.#formerLimits = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
       this.#listStores()
