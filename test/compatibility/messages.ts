@@ -535,7 +535,7 @@ const OVERSHOOT_SYNC = {
   farKeys: [308],
 } satisfies Message
 
-const LATER_STAGES = (['settled', 'granting', 'left'] as const).map((stage): Message => {
+const LATER_STAGES = (['settled', 'permitting', 'left'] as const).map((stage): Message => {
   return { ...OVERSHOOT_SYNC, stage, reports: [], isNewList: false }
 })
 
