@@ -270,11 +270,6 @@ export class Replica {
     return this.#forwarder.pending + this.keyQueues.routedCount
   }
 
-  /** For a node that has left. A check that it still relays would be asked again, and count twice. */
-  get mayEnd(): boolean {
-    return this.handOver.isComplete && this.pending === 0
-  }
-
   /**
    * Whether this node decides the keys it owns, or this one. False while it waits for counts of other
    * nodes. A call counts as use of the node, so many calls end a rest.

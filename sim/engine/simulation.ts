@@ -186,6 +186,11 @@ export class Simulation implements HostObserver, FaultTarget {
     return this.nodeIds.filter((id) => this.host(id).isAlive)
   }
 
+  /** The live nodes that take checks. */
+  get listeningNodes(): readonly NodeId[] {
+    return this.nodeIds.filter((id) => this.host(id).isListening)
+  }
+
   /** Starts a node with a new identity, which knows only its seeds. It has the rules of the first one. */
   addNode(seeds: readonly NodeId[]): NodeId {
     const id = nodeName(this.#nodeIds.length)
@@ -234,7 +239,7 @@ export class Simulation implements HostObserver, FaultTarget {
       correctedAnswer === undefined
         ? this.individualLimits.addTo(plain, host.rollouts)
         : this.individualLimits.addToCorrection(plain, host.rollouts)
-    if (!host.isAlive || limited === undefined) return undefined
+    if (!host.isListening || limited === undefined) return undefined
     this.#requestCount += 1
     // All requests have the same properties: V8 compiles their readers again for each other set.
     const check: ClientRequest = {
@@ -485,28 +490,27 @@ export class Simulation implements HostObserver, FaultTarget {
     }
   }
 
-  /** Starts a node that is down, without the memory of its last process. */
+  /**
+   * Starts a node that is down, without the memory of its last process. If that process is still shutting
+   * down, its grace period is over, and it is killed.
+   */
   restart(id: NodeId, rules?: readonly Rule[]): void {
-    if (this.host(id).isAlive) return
+    if (this.host(id).isListening) return
     // After a power failure the host returns with its network. Links of its peers are still open
     // and must be reset.
-    this.network.kill(id)
+    this.kill(id)
     this.network.reconnect(id)
     this.#departedNodes.delete(id)
     this.#startNode(id, rules)
   }
 
-  /** Shuts a node down in order. Nothing happens if it is already down. */
+  /** The node leaves, takes checks for `drainMs`, and shuts down. Nothing happens if it is already down. */
   leave(id: NodeId, drainMs: number): void {
     const host = this.host(id)
     if (!host.isAlive) return
     this.#departedNodes.add(id)
     host.leave()
-    this.scheduleAt(this.nowMs + drainMs, () => {
-      if (!host.isAlive) return
-      host.saveFinalSnapshot()
-      this.kill(id)
-    })
+    this.scheduleAt(this.nowMs + drainMs, () => host.shutDown(() => this.kill(id)))
   }
 
   disk(id: NodeId): Disk {

@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
-import { TICK_MS } from '../../cluster/resource-limits.ts'
+import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -69,6 +69,7 @@ export class Driver implements LimiterBackend {
   readonly #peerMessages: PeerMessages | undefined
   readonly #tickListeners: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
+  readonly #endListeners: (() => void)[] = []
   readonly #pendingAnswers = new InFlightTable<(answer: Answer) => void>()
   readonly #eventLoopLag = new EventLoopLag()
   readonly #flushScheduler = new FlushScheduler(
@@ -138,24 +139,18 @@ export class Driver implements LimiterBackend {
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
-    const { replica } = this.core
-    const { handOver, keyQueues } = replica
-    // This node may still have to admit the checks that it has forwarded.
-    await this.#waitUntil(() => replica.pending + keyQueues.size === 0, LAST_CHECKS_MS_MAX)
-    await this.#waitUntil(() => this.core.overshoot.sync.isReported, LAST_REPORTS_MS_MAX)
-    handOver.includeLateCounts(this.timeMs())
-    await this.#waitUntil(() => replica.mayEnd, handOver.remainingMs(this.timeMs()))
-    return handOver.isConfirmed && this.core.overshoot.sync.isReported
-  }
-
-  async #waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
-    if (isDone() || this.#phase !== 'started') return
-    let timer: NodeJS.Timeout | undefined
-    await new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, timeoutMs)
-      this.onTick(() => isDone() && resolve())
-    })
-    clearTimeout(timer)
+    const { shutdown } = this.core
+    shutdown.begin(this.timeMs())
+    if (shutdown.stage !== 'ended' && this.#phase === 'started') {
+      let timer: NodeJS.Timeout | undefined
+      await new Promise<void>((resolve) => {
+        this.#endListeners.push(resolve)
+        // The deadlines of the stages follow the node's clock, which a program can hold still.
+        timer = setTimeout(resolve, HAND_OVER_MS_MAX)
+      })
+      clearTimeout(timer)
+    }
+    return shutdown.isHandedOver
   }
 
   /** Decides all waiting checks here and stops. */
@@ -331,6 +326,8 @@ export class Driver implements LimiterBackend {
     this.core.tick(nowMs)
     this.#flushEffects()
     this.#countEvictions()
+    if (this.core.shutdown.stage === 'ended')
+      for (const listener of this.#endListeners.splice(0)) listener()
   }
 
   /** Carries out all effects since the last flush. */
@@ -371,8 +368,3 @@ export class Driver implements LimiterBackend {
     this.#evictedKeys = evicted
   }
 }
-
-/** Enough for all attempts of a forward with the default timeout. */
-const LAST_CHECKS_MS_MAX = 600
-/** An owner that acknowledges no report for this long counts as dead. */
-const LAST_REPORTS_MS_MAX = 5_000

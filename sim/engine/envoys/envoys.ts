@@ -35,7 +35,7 @@ export interface EnvoyChange {
 /** What Envoys need of the simulation. */
 export interface EnvoyWorld {
   readonly nowMs: number
-  readonly liveNodes: readonly NodeId[]
+  readonly listeningNodes: readonly NodeId[]
   readonly individualLimits: IndividualLimits
   readonly ledger: AdmissionLedger
   host(id: NodeId): Host
@@ -203,10 +203,10 @@ export class Envoy {
   }
 
   #connect(): Stream | undefined {
-    if (this.#stream?.host.isAlive) return this.#stream
-    const { liveNodes } = this.#world
-    const any = liveNodes[this.#random.nextInt(Math.max(1, liveNodes.length))]
-    const node = liveNodes.find((id) => id === this.#preferredNode) ?? any
+    if (this.#stream?.host.isListening) return this.#stream
+    const { listeningNodes } = this.#world
+    const any = listeningNodes[this.#random.nextInt(Math.max(1, listeningNodes.length))]
+    const node = listeningNodes.find((id) => id === this.#preferredNode) ?? any
     this.#stream = node && { node, host: this.#world.host(node), quota: undefined, lookedUpMs: 0 }
     this.connectedMs = this.#world.nowMs
     return this.#stream

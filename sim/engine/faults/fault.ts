@@ -18,7 +18,7 @@ export type FaultAction =
    * A stopped node starts again without the memory of its last process, with other rules if given.
    */
   | { readonly type: 'start'; readonly node: NodeId; readonly rules?: readonly Rule[] }
-  /** The process shuts down in order: it transfers ownership, forwards for `drainMs`, and ends. */
+  /** The process shuts down in order: it transfers ownership, takes checks for `drainMs`, and runs its `Shutdown`. */
   | { readonly type: 'leave'; readonly node: NodeId; readonly drainMs: number }
   /**
    * The process stops and continues later, as after SIGSTOP or during a long garbage collection. If

@@ -20,7 +20,7 @@ export interface FaultTarget {
   kill(id: NodeId): void
   /** Starts a node that is down. */
   restart(id: NodeId, rules?: readonly Rule[]): void
-  /** Shuts the node down in order, within `drainMs`. */
+  /** Shuts the node down in order, after `drainMs`. */
   leave(id: NodeId, drainMs: number): void
   /** Gives the node its rules again. */
   reload(id: NodeId): void

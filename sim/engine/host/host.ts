@@ -74,6 +74,8 @@ export class Host {
   rules: readonly Rule[]
   #adaptations: ReadonlyMap<string, Adaptation> = new Map()
   isAlive = true
+  /** Undefined until the process closes its listeners. */
+  #onEnded: (() => void) | undefined
   /** The wrong behaviour of this node, if it is byzantine. */
   byzantineBehaviour: ByzantineBehaviour | undefined
   /** Processor time that one frame, check or tick takes, in milliseconds. */
@@ -161,6 +163,11 @@ export class Host {
 
   get nowMs(): number {
     return this.#clock.nowMs()
+  }
+
+  /** Whether clients can send checks to this process. */
+  get isListening(): boolean {
+    return this.isAlive && this.#onEnded === undefined
   }
 
   /** Whether the process is stopped or busy. Input is deferred meanwhile. */
@@ -253,8 +260,13 @@ export class Host {
     this.#runOrDefer(() => this.node.leave(this.nowMs))
   }
 
-  /** Writes the last snapshot of a process that ends in order. */
-  saveFinalSnapshot(): void {
+  /** Closes the listeners, and begins the node's `Shutdown`. */
+  shutDown(onEnded: () => void): void {
+    this.#onEnded = onEnded
+    this.#runOrDefer(() => this.node.shutdown.begin(this.nowMs))
+  }
+
+  #saveFinalSnapshot(): void {
     const file = this.#snapshots.takeFinal(this.nowMs)
     if (file !== undefined && this.#disk.isResponsive(this.#worldMs())) this.#disk.replace(file)
   }
@@ -375,6 +387,7 @@ export class Host {
     const deferred = this.#deferredInputs.splice(0)
     const isSlow = this.#isSlow
     if (isSlow) this.#flush()
+    if (!this.isAlive) return
     for (const input of deferred) input()
     // Late timers fire once. A slow process runs its missed tick; one that was stopped waits for
     // the next.
@@ -399,6 +412,15 @@ export class Host {
   }
 
   #flush(): void {
+    const hasEnded = this.node.shutdown.stage === 'ended'
+    if (hasEnded) this.node.decidePending(this.nowMs)
+    this.#carryOutEffects()
+    if (!hasEnded) return
+    this.#saveFinalSnapshot()
+    this.#onEnded?.()
+  }
+
+  #carryOutEffects(): void {
     if (this.#delayedAnswers.length > 0) this.#sendDelayedAnswers()
     const { messages, events, completedChecks, answers } = this.node.drain(this.nowMs)
     for (const event of events) {

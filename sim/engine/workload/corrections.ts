@@ -203,8 +203,8 @@ export class CorrectionClient {
   }
 
   #randomLiveNode(): NodeId | undefined {
-    const { liveNodes } = this.#world
-    return liveNodes[this.#random.nextInt(Math.max(1, liveNodes.length))]
+    const { listeningNodes } = this.#world
+    return listeningNodes[this.#random.nextInt(Math.max(1, listeningNodes.length))]
   }
 }
 

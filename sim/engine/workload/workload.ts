@@ -175,16 +175,18 @@ class LoadGenerator {
   }
 
   #drawNode(key: number): NodeId | undefined {
-    const { liveNodes, nodeIds } = this.#world
+    const { listeningNodes, nodeIds } = this.#world
     const { origins } = this.#flow
-    const listed = origins === 'anywhere' || origins === 'sticky' ? liveNodes : origins
+    const listed = origins === 'anywhere' || origins === 'sticky' ? listeningNodes : origins
     const available =
-      listed === liveNodes ? liveNodes : listed.filter((id) => liveNodes.includes(id))
+      listed === listeningNodes
+        ? listeningNodes
+        : listed.filter((id) => listeningNodes.includes(id))
     if (origins === 'sticky') {
       const stickyNode = nodeIds[key % nodeIds.length]
-      if (stickyNode !== undefined && liveNodes.includes(stickyNode)) return stickyNode
+      if (stickyNode !== undefined && listeningNodes.includes(stickyNode)) return stickyNode
     }
-    const pool = available.length > 0 ? available : liveNodes
+    const pool = available.length > 0 ? available : listeningNodes
     return pool[this.#random.nextInt(Math.max(1, pool.length))]
   }
 }

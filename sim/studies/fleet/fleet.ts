@@ -1,5 +1,4 @@
 import { maintainLinks } from '../../../cluster/membership/member-links.ts'
-import { HAND_OVER_MS_MAX } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Machine, Processor, WORK_MS } from '../../engine/host/processor.ts'
@@ -52,6 +51,8 @@ const POLL_MS = 100
 const READY_MS_MAX = 600_000
 /** A pod gets no further checks for this time before its SIGTERM. */
 const DRAIN_MS = 500
+/** A pod is killed this long after its SIGTERM. It is Kubernetes' default. */
+const GRACE_PERIOD_MS = 30_000
 
 /** Sidecars with processors and customers. Each new pod has a new identity and no disk. */
 export class Fleet {
@@ -163,16 +164,15 @@ export class Fleet {
   remove(pods: readonly NodeId[]): void {
     if (this.ready.every((id) => pods.includes(id))) return
     this.drain(pods)
-    const hosts = pods.map((id) => [id, this.world.host(id)] as const)
-    for (const id of pods) this.world.leave(id, HAND_OVER_MS_MAX)
-    this.#runUntil(HAND_OVER_MS_MAX, () => {
-      for (const [id, { isAlive, isPaused, node }] of hosts) {
-        const { membership, mayEnd } = node.replica
-        const isDone = membership.self.state === 'left' && mayEnd && node.overshoot.sync.isReported
-        if (isAlive && !isPaused && isDone) this.world.kill(id)
-      }
-      return hosts.every(([, { isAlive }]) => !isAlive)
-    })
+    for (const id of pods) this.world.leave(id, 0)
+    this.awaitEnd(pods)
+  }
+
+  /** Returns when these pods, which have got SIGTERM, have ended. */
+  awaitEnd(pods: readonly NodeId[]): void {
+    const isAlive = (id: NodeId) => this.world.host(id).isAlive
+    this.#runUntil(GRACE_PERIOD_MS, () => !pods.some(isAlive))
+    for (const id of pods.filter(isAlive)) this.world.kill(id)
   }
 
   /** Loads the program, and then starts the node. */

@@ -60,6 +60,7 @@ import {
   toInFlightCheck,
 } from './pending-checks.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
+import { Shutdown } from './shutdown.ts'
 
 /** The check was forwarded. A later `drain` returns its answer with this id. */
 export interface PendingAnswer {
@@ -98,6 +99,7 @@ export class Node {
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
   readonly overshoot: Overshoot
+  readonly shutdown: Shutdown
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
   readonly #replica: Replica
@@ -145,6 +147,7 @@ export class Node {
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
     this.overshoot = new Overshoot(this)
+    this.shutdown = new Shutdown(this.#replica, this.overshoot.sync)
     this.#compactor = new Compactor(this.#limiter, this.#replica, options.compactAfterMs)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
@@ -541,12 +544,13 @@ export class Node {
 
   /** Call it at `replica.nextTickMs()`, or earlier. */
   tick(nowMs: number): void {
+    this.shutdown.advance(nowMs)
     this.#replica.tick(nowMs)
     this.overshoot.sync.tick(nowMs)
     this.#compactor.tick(nowMs)
   }
 
-  /** Transfers all keys to other nodes. From now on this node only forwards checks. */
+  /** Transfers all keys to other nodes. From now on this node only forwards checks, until its `shutdown`. */
   leave(nowMs: number): void {
     this.#replica.leave(nowMs)
   }

@@ -28,7 +28,7 @@ const log = pino({ level: 'silent' })
 const START_MS = 1_800_000_000_000
 const LATENCY_MS = 1
 const READY_MS = 3_000
-/** Between the leave of a node and its end, and between its end and its next start. */
+/** Between the end of a node and its next start. */
 const RESTART_STEP_MS = 500
 const READY_POLL_MS = 100
 const READY_MS_MAX = 30_000
@@ -212,17 +212,16 @@ export class MemoryCluster {
   }
 
   async #close(indexes: readonly number[]): Promise<void> {
-    for (const { checks, driver } of indexes.map((index) => this.node(index))) {
+    const closed = indexes.map(async (index) => {
+      const { checks, driver, control, snapshots } = this.node(index)
       checks.endWaiting()
       driver.leave()
-    }
-    await this.pause(RESTART_STEP_MS)
-    for (const index of indexes) {
-      const { driver, control, snapshots } = this.node(index)
+      await driver.waitForHandOver()
       driver.stop()
-      await this.until(Promise.all([control.close(), snapshots?.close()]))
+      await Promise.all([control.close(), snapshots?.close()])
       this.kill(index)
-    }
+    })
+    await this.until(Promise.all(closed))
   }
 
   async #untilReady(): Promise<void> {
