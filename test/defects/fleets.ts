@@ -24,6 +24,13 @@ export const FLEETS: readonly Defect[] = [
     'this.#cursor = undefined',
   ),
   defect(
+    'late-counts-not-handed-over',
+    'a node ends without a confirmation of what it has admitted since it left',
+    'src/core/node/shutdown.ts',
+    'handOver.includeLateCounts(nowMs)',
+    '',
+  ),
+  defect(
     'summary-counts-twice',
     'a summary is added to the counts that it contains',
     'crdt/summary.ts',

@@ -10,9 +10,22 @@ test.each([1, 2, 3, 4])(
   120_000,
 )
 
+test.each([
+  { seed: 2, overshoot: 3 },
+  { seed: 4, overshoot: 20 },
+])(
+  'day $seed keeps the bounds of an overshoot of $overshoot',
+  ({ seed, overshoot }) => {
+    const { steps, violations, admittedAtOnce } = playDay(seed, 16, overshoot)
+    expect(violations, steps.join('; ')).toEqual([])
+    expect(admittedAtOnce).toBeGreaterThan(100)
+  },
+  120_000,
+)
+
 test('a pod that joins 7 others just after a deployment fetches the keys of leavers', () => {
   const { steps, violations } = playDay(8, 20)
-  expect(steps.slice(-2)).toEqual(['deploy to 7', 'in to 2'])
+  expect(steps.slice(5, 7)).toEqual(['deploy to 7', 'in to 2'])
   expect(violations).toEqual([])
 }, 120_000)
 

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
+import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 
 const QUOTA = 1_000
 /** Refills no token during a day's play. */
@@ -10,51 +11,92 @@ export const PLAN: Rule = {
 }
 const KEYS = Array.from({ length: 200 }, (_, index) => `account ${index}`)
 const EVERY_MS = 20
+/** After this time, usage is exact also with `overshoot`. */
+const REPORTED_MS = 60_000
 
 interface Difference {
   readonly isLost: boolean
   readonly text: string
 }
 
-/** The sum oracle of a day: what remains of a quota is its size minus all that was admitted. */
+/**
+ * The sum oracle of a day: what remains of a quota is its size minus all that was admitted. With
+ * `overshoot`, an answer may lack what docs/reference/guarantees.md permits.
+ */
 export class Accounts {
   /** A fault may lose the admissions of the last second, or count a repeated check twice. */
   isPaused = false
+  admittedAtOnce = 0
   readonly #fleet: Fleet
+  readonly #overshoot: number
   readonly #used = new Map<string, number>()
+  /** The tokens of each key that killed pods may have lost. */
+  readonly #lostMax = new Map<string, number>()
+  /** Pods that decide without the counts of a key. */
+  readonly #cutOffPods = new Set<NodeId>()
   #difference: Difference | undefined
+  /** A difference that reports on their way can explain. */
+  #unreported: Difference | undefined
   #turn = 0
 
-  constructor(fleet: Fleet) {
+  constructor(fleet: Fleet, overshoot: number) {
     this.#fleet = fleet
+    this.#overshoot = overshoot
     fleet.world.addObserver({
-      onAnswer: ({ request: { rule, key, cost }, answer }) => {
+      onAnswer: ({ node, request: { rule, key, cost }, answer }) => {
         if (rule !== PLAN.name || answer.type !== 'answer') return
         if (answer.allowed) this.#used.set(key, (this.#used.get(key) ?? 0) + cost)
-        if (cost === 0 || answer.consistency !== 'partitioned') this.#compare(key, answer.remaining)
+        if (this.#cutOffPods.has(node)) return
+        if (answer.decidedBy === 'at_once') this.admittedAtOnce += 1
+        else if (cost === 0 || answer.consistency !== 'partitioned')
+          this.#compare(key, answer.remaining, cost === 0)
       },
     })
     this.#useNext()
   }
 
+  /** A killed pod loses its own part of the `overshoot`, or twice the `overshoot` of a key that it owns. */
+  beforeKill(pod: NodeId): void {
+    const { limiter, replica } = this.#fleet.world.host(pod).node
+    const { placement } = replica.membership
+    const part = Math.ceil(this.#overshoot / (placement.members.length - 1))
+    for (const key of KEYS) {
+      const { hi } = (limiter.rule(PLAN.name) as RuleState).hash(key)
+      const lost = placement.owner(hi) === pod ? 2 * this.#overshoot : part
+      this.#lostMax.set(key, (this.#lostMax.get(key) ?? 0) + lost)
+    }
+  }
+
+  /** Some accounts use a token at a pod that reaches no owner. */
+  useAtCutOff(pod: NodeId): void {
+    this.#cutOffPods.add(pod)
+    for (const key of KEYS.slice(0, 5))
+      this.#fleet.world.sendRequest(pod, { rule: PLAN.name, key, cost: 1 })
+  }
+
   /** Asks for each account. Returns the first wrong answer so far, also one during a change. */
   findDifference(): Difference | undefined {
     const { world } = this.#fleet
+    const untilMs = world.nowMs + REPORTED_MS
     this.isPaused = true
-    world.runFor(1_200)
-    for (const key of KEYS) this.#send(key, 0)
-    world.runFor(500)
+    do {
+      world.runFor(1_200)
+      this.#unreported = undefined
+      for (const key of KEYS) this.#send(key, 0)
+      world.runFor(500)
+    } while (this.#unreported !== undefined && world.nowMs < untilMs)
     this.isPaused = false
-    return this.#difference
+    return this.#difference ?? this.#unreported
   }
 
-  #compare(key: string, remaining: number): void {
+  #compare(key: string, remaining: number, isAfterStep: boolean): void {
     const right = QUOTA - (this.#used.get(key) ?? 0)
-    if (remaining !== right)
-      this.#difference ??= {
-        isLost: remaining > right,
-        text: `${key} has ${remaining} left, not ${right}`,
-      }
+    const [missing, lostMax] = [remaining - right, this.#lostMax.get(key) ?? 0]
+    const difference = { isLost: missing > 0, text: `${key} has ${remaining} left, not ${right}` }
+    if (missing < 0 || missing > lostMax + this.#overshoot) this.#difference ??= difference
+    else if (missing > lostMax) this.#unreported ??= difference
+    // The loss is known now, so the bound of a kill does not hide a loss in a later step.
+    else if (isAfterStep) this.#lostMax.set(key, missing)
   }
 
   #useNext(): void {

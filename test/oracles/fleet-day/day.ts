@@ -9,6 +9,7 @@ import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Accounts, PLAN } from './accounts.ts'
 import { DNS_MODES, Platform } from './platform.ts'
+import { TRIAL, Trials } from './trials.ts'
 
 const API: Rule = { name: 'api', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] }
 const STEPS = 6
@@ -23,11 +24,21 @@ export interface PlayedDay {
   readonly hasSummaries: boolean
   /** The most pods that were ready at the start or after a step. */
   readonly mostPods: number
+  /** The checks of accounts that did not wait for their owner. */
+  readonly admittedAtOnce: number
 }
 
-/** Plays a random day of a fleet: pods with new identities come and go, fail, and are split. */
-export function playDay(seed: number, podsMax: number): PlayedDay {
-  return new Day(seed, podsMax).play()
+/**
+ * Plays a random day of a fleet: pods with new identities come and go, fail, and are split.
+ * `overshoot`: that of all rules, in tokens.
+ */
+export function playDay(seed: number, podsMax: number, overshoot = 0): PlayedDay {
+  return new Day(seed, podsMax, overshoot).play()
+}
+
+/** A third of the seeds have one. It may be smaller or larger than the number of pods. */
+export function drawOvershoot(seed: number): number {
+  return seed % 3 === 0 ? 1 + randomStream(seed, 'overshoot').nextInt(20) : 0
 }
 
 class Day {
@@ -36,19 +47,24 @@ class Day {
   readonly #fleet: Fleet
   readonly #platform: Platform
   readonly #accounts: Accounts
+  /** Only with `overshoot`. */
+  readonly #trials: Trials | undefined
   readonly #steps: string[] = []
   readonly #violations: Violation[] = []
 
-  constructor(seed: number, podsMax: number) {
+  constructor(seed: number, podsMax: number, overshoot: number) {
     this.#random = randomStream(seed, 'day')
     this.#podsMax = Math.min(podsMax, this.#pick([6, 12, 20, 30, 60]))
     const pods = this.#between(3, this.#podsMax)
-    const demand = { rule: API, cost: 1, allowedPerS: 10, checksPerS: 20 }
+    const withOvershoot = (rule: Rule): Rule => ({ ...rule, overshoot: { tokens: overshoot } })
+    const [rule, ...otherRules] =
+      overshoot > 0 ? [API, PLAN, TRIAL].map(withOvershoot) : [API, PLAN]
+    const demand = { rule: rule as Rule, cost: 1, allowedPerS: 10, checksPerS: 20 }
     this.#fleet = new Fleet({
       seed,
       pods,
       ...demand,
-      otherRules: [PLAN],
+      otherRules,
       zones: 3,
       // Each account has a row for each of its owners, until these become a summary.
       keysMax: 16_384,
@@ -57,7 +73,9 @@ class Day {
       isInstant: true,
     })
     this.#platform = new Platform(this.#fleet.world)
-    this.#accounts = new Accounts(this.#fleet)
+    this.#accounts = new Accounts(this.#fleet, overshoot)
+    if (overshoot > 0)
+      this.#trials = new Trials(this.#fleet, overshoot, () => this.#accounts.isPaused)
     this.#steps.push(`start ${pods}`)
   }
 
@@ -76,13 +94,40 @@ class Day {
     for (let step = 0; step < STEPS && this.#violations.length === 0; step++) {
       ;(ready.length < 5 ? this.#change : this.#pick(kinds)).call(this)
       mostPods = Math.max(mostPods, ready.length)
-      this.#expectExact()
-      const difference = this.#accounts.findDifference()
-      if (difference)
-        this.#expect(false, difference.isLost ? 'overshoot' : 'refusals', difference.text)
+      this.#judgeStep()
     }
     const hasSummaries = ready.some((id) => world.host(id).node.limiter.actors.hasSummaries)
-    return { steps: this.#steps, violations: this.#violations.slice(0, 1), hasSummaries, mostPods }
+    if (this.#violations.length === 0 && ready.length > 1) {
+      this.#leaveWithStalledLinks()
+      this.#judgeStep()
+    }
+    const { admittedAtOnce } = this.#accounts
+    const violations = this.#violations.slice(0, 1)
+    return { steps: this.#steps, violations, hasSummaries, mostPods, admittedAtOnce }
+  }
+
+  #judgeStep(): void {
+    this.#expectExact()
+    const difference = this.#accounts.findDifference()
+    if (difference)
+      this.#expect(false, difference.isLost ? 'overshoot' : 'refusals', difference.text)
+    if (this.#trials?.excess) this.#expect(false, 'overshoot', this.#trials.excess)
+  }
+
+  /** The links of a pod stall after its hand-over, so it admits its last checks itself. They must count. */
+  #leaveWithStalledLinks(): void {
+    const { world, ready } = this.#fleet
+    const pod = this.#pick(ready)
+    this.#steps.push(`stall ${pod} while it leaves`)
+    this.#pauseAccounts()
+    this.#fleet.drain([pod])
+    world.leave(pod, 2_000)
+    world.runFor(1_950)
+    this.#platform.split([pod])
+    this.#accounts.useAtCutOff(pod)
+    world.runFor(700)
+    this.#platform.heal()
+    this.#fleet.awaitEnd([pod])
   }
 
   /** An orderly change. The next step may begin before, during or after the compaction. */
@@ -153,6 +198,7 @@ class Day {
   #vanish(pods: readonly NodeId[], closesLinks: boolean): number {
     this.#pauseAccounts()
     this.#fleet.drain(pods)
+    for (const id of pods) this.#accounts.beforeKill(id)
     for (const id of pods) this.#platform.vanish(id, closesLinks)
     return this.#fleet.world.nowMs
   }
@@ -166,6 +212,7 @@ class Day {
     this.#steps.push(`split off ${few.length} with ${platform.dns} DNS`)
     this.#pauseAccounts()
     platform.split(few)
+    if (this.#trials) this.#trials.minorityShare = fewShare
     world.runFor(this.#between(2_500, 7_000))
     for (const isCutOff of this.#shuffled([true, false])) {
       platform.startsCutOff = isCutOff
@@ -178,6 +225,7 @@ class Day {
     for (const id of ready) this.#expectShare(id, platform.cutOff.has(id) ? fewShare : 1 - fewShare)
     this.#pauseAccounts()
     platform.heal()
+    if (this.#trials) this.#trials.minorityShare = 0
     platform.dns = 'right'
     this.#steps.push('heal')
     world.runFor(25_000)

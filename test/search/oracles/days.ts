@@ -3,7 +3,7 @@ import { formatViolation } from '../../../sim/command/output/run-summary.ts'
 import { drawLargeSize } from '../../../sim/swarm/draw-experiment.ts'
 import { mixedRandom } from '../../model/random-sequences.ts'
 import { type Months, playMonths } from '../../oracles/billing-months/play.ts'
-import { type PlayedDay, playDay } from '../../oracles/fleet-day/day.ts'
+import { drawOvershoot, type PlayedDay, playDay } from '../../oracles/fleet-day/day.ts'
 import { playOvershoot } from '../../oracles/overshoot/play.ts'
 import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
 import { bySimplifying } from './attempt.ts'
@@ -36,11 +36,17 @@ async function playBillingMonths(months: Months): Promise<Outcome> {
   return { wrong, steps: [summary], nodes: months.nodes }
 }
 
+const PODS_MAX = 60
+
 interface Day {
   readonly podsMax: number
+  readonly overshoot?: number
 }
 
-export const FLEET_DAY = fleetOracle(playDay)
+export const FLEET_DAY: Oracle<Day> = {
+  ...fleetOracle(playDay),
+  draw: (seed) => ({ podsMax: PODS_MAX, overshoot: drawOvershoot(seed) }),
+}
 export const OVERSHOOT = fleetOracle(playOvershoot)
 
 /** A run draws its own size. Most have more than 8 pods at some time. */
@@ -48,17 +54,20 @@ function fleetOracle(
   playFleet: (
     seed: number,
     podsMax: number,
+    overshoot?: number,
   ) => Pick<PlayedDay, 'violations' | 'steps' | 'mostPods'>,
 ): Oracle<Day> {
-  const play = ({ podsMax }: Day, seed: number): Outcome => {
-    const { violations, steps, mostPods } = playFleet(seed, podsMax)
+  const play = ({ podsMax, overshoot }: Day, seed: number): Outcome => {
+    const { violations, steps, mostPods } = playFleet(seed, podsMax, overshoot)
     return { wrong: violations.map(formatViolation), steps, nodes: mostPods }
   }
   return {
-    draw: () => ({ podsMax: 60 }),
+    draw: () => ({ podsMax: PODS_MAX }),
     play,
     shorten: bySimplifying(play, (day) =>
-      [4, 6, 9, 12, 20, 30].filter((pods) => pods < day.podsMax).map((podsMax) => ({ podsMax })),
+      [4, 6, 9, 12, 20, 30]
+        .filter((pods) => pods < day.podsMax)
+        .map((podsMax) => ({ ...day, podsMax })),
     ),
   }
 }

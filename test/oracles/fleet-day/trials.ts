@@ -1,0 +1,46 @@
+import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Fleet } from '../../../sim/studies/fleet/fleet.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
+
+const QUOTA = 10
+export const TRIAL: Rule = {
+  name: 'trial',
+  limits: [{ rate: { count: QUOTA, periodMs: 30 * 86_400_000 }, burst: QUOTA }],
+}
+const EVERY_MS = 2_000
+/** The checks of one key end before the fault for which the keys pause. */
+const SPAN_MS = 500
+
+/** New keys that ask all pods for much more than their quota. None may exceed it by more than the bound. */
+export class Trials {
+  /** During a split, the policy `majority` adds the share of the smaller side. */
+  minorityShare = 0
+  /** The first key that has got too much. */
+  excess: string | undefined
+  readonly #tokensLeft = new Map<string, number>()
+
+  constructor({ world, ready }: Fleet, overshoot: number, isPaused: () => boolean) {
+    world.addObserver({
+      onAnswer: ({ request: { rule, key }, answer }) => {
+        if (rule !== TRIAL.name || answer.type !== 'answer' || !answer.allowed) return
+        const left = this.#tokensLeft.get(key) as number
+        if (left === 0) this.excess ??= `${key} gets more than its quota and the bound`
+        this.#tokensLeft.set(key, left - 1)
+      },
+    })
+    const checks = 2 * (QUOTA + overshoot)
+    const useNewKey = () => {
+      world.scheduleAt(world.nowMs + EVERY_MS, useNewKey)
+      if (isPaused()) return
+      const key = `trial ${this.#tokensLeft.size}`
+      this.#tokensLeft.set(key, QUOTA + overshoot + Math.ceil(QUOTA * this.minorityShare))
+      for (let turn = 0; turn < checks; turn++) {
+        world.scheduleAt(world.nowMs + (turn * SPAN_MS) / checks, () => {
+          const pod = ready[turn % ready.length] as NodeId
+          world.sendRequest(pod, { rule: TRIAL.name, key, cost: 1 })
+        })
+      }
+    }
+    useNewKey()
+  }
+}
