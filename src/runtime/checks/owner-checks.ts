@@ -1,8 +1,10 @@
 import type { Rejection } from '../../core/limiter/check.ts'
+import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { type LimitSet, overshootOf } from '../../rules/definition.ts'
 import type { CheckGroup, PreparedCheck } from '../../rules/evaluation/verdict-maker.ts'
 
-// Some checks must not be admitted at once, although the core cannot tell them from ordinary ones.
+// Under `overshoot`, three kinds of checks still ask the owner, although they look ordinary to the core:
+// reservations, held checks, and checks that bring a first-hit window.
 
 /** For reservations and held checks. */
 export function askingOwners(group: CheckGroup | Rejection): CheckGroup | Rejection {
@@ -19,11 +21,13 @@ export function askingOwner(check: PreparedCheck): PreparedCheck {
 }
 
 /**
- * Whether the limits in a request may serve as a counter of hits. The store for express-rate-limit of
- * every release sends a huge first-hit window, and takes `limit - remaining` for the hits. With an
- * estimate of `remaining`, the application would refuse every request.
+ * A first-hit window in the `limits` of a check is a counter, like `INCR` with `EXPIRE` in Redis: callers
+ * may read `limit - remaining` as its count. Only the owner knows that number, so it decides the check.
  */
-export function mayCountHits(limits: LimitSet | undefined): boolean {
-  const algorithm = typeof limits === 'object' && limits.length === 1 && limits[0]?.algorithm
-  return !!algorithm && algorithm.type === 'fixed-window' && algorithm.opens === 'first-hit'
+export function hasFirstHitWindow(limits: LimitSet | undefined): boolean {
+  return typeof limits === 'object' && limits.some(isFirstHitWindow)
+}
+
+function isFirstHitWindow({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
 }

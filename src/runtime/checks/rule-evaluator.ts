@@ -28,7 +28,7 @@ import {
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
-import { askingOwner, mayCountHits } from './owner-checks.ts'
+import { askingOwner, hasFirstHitWindow } from './owner-checks.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -246,7 +246,7 @@ export class RuleEvaluator {
     const isRead = matched.isBlocked && options.usage === 'only' && options.includeBlocked
     const counted = isRead ? this.#behindBlock(matched, check, limits) : matched
     const prepared = this.#prepareMatched(counted, cost, options)
-    if (prepared.type === 'counted' && mayCountHits(limits)) return askingOwner(prepared)
+    if (prepared.type === 'counted' && hasFirstHitWindow(limits)) return askingOwner(prepared)
     if (prepared.type !== 'answered') return prepared
     return validateAdjustment({ rule, key, cost: cost ?? matched.rule.cost }) ?? prepared
   }
