@@ -1,6 +1,12 @@
 import type { Decided } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
-import { firstHitWindow, HITS_MAX, type StoreClient, windowMsOf } from './store-client.ts'
+import {
+  firstHitWindow,
+  HITS_MAX,
+  type StoreClient,
+  weightedHits,
+  windowMsOf,
+} from './store-client.ts'
 
 /** The count of a key, and the time until it expires. That is infinite if it never does. */
 export interface Count {
@@ -27,6 +33,8 @@ interface Place {
 interface Entry extends Count {
   readonly place: Place
   readonly tokens: number
+  /** See `weightedHits`. */
+  readonly weighted: number
   /** Weir itself refuses the key, for example by an override. */
   readonly isRefused: boolean
 }
@@ -43,6 +51,8 @@ const FOREVER = Number.POSITIVE_INFINITY
 /** The window of a block outlasts it, so that a hit in its last moment opens no new one. */
 const MARGIN_MS = 2_000
 const WRITES_MAX = 3
+/** A split can end at any moment. */
+const SHARE_RETRY_MS = 2_000
 
 /**
  * Counts whose expiry can be set, as in Redis. A window of a node has a fixed length, and its readers
@@ -66,7 +76,8 @@ export class ExpiringCounts {
 
   async get(key: string): Promise<Count | undefined> {
     await this.#client.changesOf(key)
-    return currentOf(await this.#read(key, 0, true))
+    const entry = currentOf(await this.#read(key, 0, true))
+    return entry && this.#withinShare(entry, 0)
   }
 
   /** A key without a count gets one for `ms`, or with 0 forever. */
@@ -115,14 +126,26 @@ export class ExpiringCounts {
   async #add(key: string, points: number): Promise<Count> {
     const { counter, blocks } = await this.#read(key, points, true)
     const [block] = blocks
-    if (block === undefined) return counter
+    if (block === undefined) return this.#withinShare(counter, points)
     // After a block, the key has all its points.
     if (counter.leftMs > block.leftMs) await this.#refund(counter.place, points)
     const [raised] = await this.#take(block.place, points, [], true)
-    if (raised.isRefused || raised.tokens > block.tokens) return raised
+    if (raised.isRefused || raised.tokens > block.tokens) return this.#withinShare(raised, points)
     // Another process has just removed the block. These points must not start a new one.
     await this.#refund(block.place, points)
     return { points: block.points + points, leftMs: block.leftMs }
+  }
+
+  /** Refuses a key that has points left, but not on this side of a split. */
+  #withinShare(entry: Entry, cost: number): Count {
+    const { points } = this.#settings
+    if (entry.points > points || entry.weighted <= points) return entry
+    return { points: this.#refusedPoints(0, cost), leftMs: Math.min(entry.leftMs, SHARE_RETRY_MS) }
+  }
+
+  /** The key seems to have been above its limit before, so the library starts no block. */
+  #refusedPoints(tokens: number, cost: number): number {
+    return Math.max(tokens, this.#settings.points + 1) + cost
   }
 
   async #set(key: string, points: number, ms: number, state: KeyState): Promise<Count> {
@@ -190,13 +213,14 @@ export class ExpiringCounts {
       const counted = own && !isRefused ? this.#client.usedAfter(step, own) : own?.used
       const tokens = counted ?? (isRefused ? 0 : step.cost)
       if (isRefused && place === first) {
-        // The key seems to have been above its limit before, so the library starts no block.
-        const points = Math.max(tokens, this.#settings.points + 1) + cost
-        return { place, tokens, points, leftMs: answer.retryAfterMs, isRefused }
+        const points = this.#refusedPoints(tokens, cost)
+        return { place, tokens, points, weighted: points, leftMs: answer.retryAfterMs, isRefused }
       }
       const ageMs = own && tokens > 0 ? place.windowMs - own.resetMs : 0
       const leftMs = Math.max(0, place.lengthMs - ageMs)
-      return { place, tokens, points: Math.max(0, tokens - place.extra), leftMs, isRefused }
+      const points = Math.max(0, tokens - place.extra)
+      const weighted = own ? weightedHits(points, step.cost, own) : points
+      return { place, tokens, points, weighted, leftMs, isRefused }
     }) as [Entry, ...Entry[]]
   }
 

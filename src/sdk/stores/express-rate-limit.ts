@@ -6,6 +6,7 @@ import {
   HITS_MAX,
   type SharedClient,
   StoreClient,
+  weightedHits,
   windowMsOf,
 } from './store-client.ts'
 
@@ -87,7 +88,7 @@ export class WeirStore {
     if (!answer.allowed) {
       return { totalHits: HITS_MAX, resetTime: new Date(Date.now() + answer.retryAfterMs) }
     }
-    const totalHits = this.#client.usedAfter(check, answer)
+    const totalHits = weightedHits(this.#client.usedAfter(check, answer), cost, answer)
     return totalHits > 0
       ? { totalHits, resetTime: new Date(Date.now() + answer.resetMs) }
       : undefined

@@ -41,6 +41,21 @@ export function firstHitWindow(count: number, ms: number): Step['limits'] {
   return [{ rate: `${count}/${windowMsOf(ms)}ms`, algorithm: 'fixed-window', opens: 'first-hit' }]
 }
 
+/** More than the error of a floating-point product of a count and a share. */
+const ROUNDING = 1e-5
+
+/**
+ * The number to compare with the library's limit, so that each side of a split admits its share. On a side
+ * with a third of the nodes, each hit since the split counts three times. The first hit of a key counts
+ * once, so it always passes. `used` includes the `cost` of the check.
+ */
+export function weightedHits(used: number, cost: number, answer: Decided): number {
+  const { consistency, weight, limit, remaining } = answer
+  if (consistency !== 'partitioned' || weight === 0 || used <= Math.max(1, cost)) return used
+  const usedOfShare = Math.min(used, Math.floor(limit * weight + ROUNDING) - remaining)
+  return Math.max(used, Math.ceil(usedOfShare / weight - ROUNDING))
+}
+
 /** The keys that a store counts itself. A further one replaces the oldest. */
 const OWN_COUNTS_MAX = 10_000
 

@@ -141,3 +141,47 @@ test.each([
     expect((await cluster.until(Promise.all(hits))).filter(Boolean)).toHaveLength(5)
   },
 )
+
+describe.each(Object.entries(STORES))('in a split, %s', (_, open) => {
+  test.each([
+    { nodes: 2, policy: 'share', limit: 10, before: 0, sides: [5, 5] },
+    { nodes: 2, policy: 'share', limit: 10, before: 4, sides: [3, 3] },
+    { nodes: 2, policy: 'share', limit: 10, before: 3, sides: [3, 3] },
+    { nodes: 2, policy: 'share', limit: 1, before: 0, sides: [1, 1] },
+    { nodes: 2, policy: 'open', limit: 10, before: 4, sides: [6, 6] },
+    { nodes: 3, policy: 'share', limit: 10, before: 0, sides: [3, 6] },
+    { nodes: 3, policy: 'share', limit: 12, before: 3, sides: [3, 6] },
+    { nodes: 3, policy: 'majority', limit: 10, before: 0, sides: [3, 10] },
+    { nodes: 10, policy: 'share', limit: 20, before: 0, sides: [2, 18] },
+  ])(
+    'admits $sides of $limit after $before hits, with $nodes nodes and $policy',
+    async ({ nodes, policy, limit, before, sides }) => {
+      const rules = [{ ...RULE, on_partition: policy }]
+      const cluster = await MemoryCluster.start(nodes, { version: 1, rules })
+      const keys = ['ann', 'bob', 'cy', 'dee']
+      async function passing(node: number, key: string, hits: number) {
+        const hit = open(virtualClient(cluster, node), limit)
+        let passed = 0
+        for (let sent = 0; sent < hits; sent++) if ((await cluster.until(hit(key))).passes) passed++
+        return passed
+      }
+      for (const key of keys) await passing(0, key, before)
+      await cluster.pause(2_000)
+      await split(cluster)
+      await cluster.pause(12_000)
+      for (const key of keys)
+        expect([await passing(0, key, limit + 1), await passing(1, key, limit + 1)]).toEqual(sides)
+    },
+  )
+
+  test('starts no block for a key that has used only its share', async () => {
+    const cluster = await MemoryCluster.start(2, { version: 1, rules: [RULE] })
+    const hit = open(virtualClient(cluster, 0), 6)
+    const passes = async () => (await cluster.until(hit('ann'))).passes
+    await split(cluster)
+    for (const expected of [true, true, true, false]) expect(await passes()).toBe(expected)
+    cluster.setCut(0, false)
+    await cluster.pause(10_000)
+    expect(await passes()).toBe(true)
+  })
+})
