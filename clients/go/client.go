@@ -140,7 +140,11 @@ func (c *Client) Refund(ctx context.Context, check Check) (Answer, error) {
 }
 
 func (c *Client) check(ctx context.Context, request Request) (Decision, error) {
-	return c.decide(ctx, call{path: checkPath, body: request.body(), repeatable: true})
+	return c.decide(ctx, checkCall(request))
+}
+
+func checkCall(request Request) call {
+	return call{path: checkPath, body: request.body(), repeatable: true}
 }
 
 func (c *Client) settle(ctx context.Context, body requestBody) (Decision, error) {

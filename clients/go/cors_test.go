@@ -76,7 +76,7 @@ func TestAHandlerThatIgnoresTheMethodStaysLimited(t *testing.T) {
 	for _, c := range []struct {
 		key, body string
 		runs      int
-	}{{"ada", "", 12}, {"ada", "a body", 2}, {"", "", 1000}, {"", "a body", 2}} {
+	}{{"ada", "", 1000}, {"ada", "a body", 2}, {"", "", 1000}, {"", "a body", 2}} {
 		runs := 0
 		limit := limitOf(t, 2, func(_ *http.Request, check *weir.Check) { check.Key = c.key })
 		for range c.runs + 2 {
@@ -94,11 +94,26 @@ func TestANewKeyInOneCheckDoesNotRenewThePreflightsOfAnother(t *testing.T) {
 	handler := client.LimitAll(func(r *http.Request) weir.Request {
 		return weir.Request{Checks: []weir.Check{{Rule: "user", Key: fmt.Sprint(user)}, {Rule: "address", Key: r.RemoteAddr}}}
 	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ }))
-	for user = range 20 {
+	for user = range 1010 {
 		send(handler, http.MethodOptions, page, "")
 	}
-	if runs != 12 {
+	if runs != 1000 {
 		t.Errorf("the handler ran %d times", runs)
+	}
+}
+
+func TestAFloodBehindAProxyLeavesThePreflightsOfOtherClients(t *testing.T) {
+	forwarded, runs := "", map[string]int{}
+	handler := limitOf(t, 2, func(_ *http.Request, check *weir.Check) {
+		check.Key, _ = weir.AddressKey(forwarded)
+	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs[forwarded]++ }))
+	for _, forwarded = range []string{"2001:db8::1", "203.0.113.7"} {
+		for range 1010 {
+			send(handler, http.MethodOptions, page, "")
+		}
+		if runs[forwarded] != 1000 {
+			t.Errorf("got %v", runs)
+		}
 	}
 }
 

@@ -23,6 +23,8 @@ type reply struct {
 	Decision
 	// keys is all that a call of usagePath returns.
 	keys []KeyUsage
+	// isBlock is true if a key, a network or a whole rule is blocked, and not only a plan.
+	isBlock bool
 }
 
 func failed(failure *Failure) (r reply) {

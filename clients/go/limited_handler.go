@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
-	"sync"
 	"sync/atomic"
 )
 
@@ -21,8 +20,6 @@ type limit struct {
 	sharesDecision bool
 	learned        allowedOrigins
 	preflights     preflightCounts
-	// rulesWithPermits has the rules that have given a permit. RateLimit-Policy shows permits like a slow rate.
-	rulesWithPermits sync.Map
 
 	warnedOfOrigin, warnedOfPreflights atomic.Bool
 }
@@ -41,6 +38,9 @@ func (m *Middleware) newLimit(sharesDecision bool, requestOf func(*http.Request)
 func (h *limitedHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch request := h.requestOf(r); {
 	case len(request.Checks) == 0:
+		if !isPreflight(r) {
+			h.preflights.earn(r.RemoteAddr)
+		}
 		h.next.ServeHTTP(w, r)
 		h.learned.learn(r, w.Header())
 	case isPreflight(r):
@@ -100,11 +100,7 @@ func (h *limitedHandler) serve(w http.ResponseWriter, r *http.Request, request R
 		return
 	}
 	defer h.client.release(ctx, request, decision)
-	for _, step := range decision.Steps {
-		if step.Permit {
-			h.rulesWithPermits.LoadOrStore(step.Rule, true)
-		}
-	}
+	h.preflights.earn(r.RemoteAddr)
 	if decision.Delay > 0 {
 		advice := errors.New("set Check.MaxWait, or wait for the Delay of AnswerOf in the handler")
 		h.client.log.print(ctx, slog.LevelWarn, "weir: requests start before their turn in a leaky bucket", decision.Rule, advice)

@@ -66,24 +66,25 @@ func parseReply(call *call, header http.Header, text []byte) (_ reply, ok bool) 
 			delete(header, name)
 		}
 	}
-	return reply{Decision: body.decision(header)}, true
+	return body.reply(header), true
 }
 
 // answerBody is the JSON of an answer.
 type answerBody struct {
-	Allowed      *bool        `json:"allowed"`
-	Rule         string       `json:"rule"`
-	Reason       string       `json:"reason"`
-	Limit        int64        `json:"limit"`
-	Remaining    int64        `json:"remaining"`
-	RetryAfterMs float64      `json:"retryAfterMs"`
-	ResetMs      float64      `json:"resetMs"`
-	DelayMs      float64      `json:"delayMs"`
-	Permit       bool         `json:"permit"`
-	Reservation  string       `json:"reservation"`
-	Used         int64        `json:"used"`
-	Usage        []LimitUsage `json:"usage"`
-	Steps        []answerBody `json:"steps"`
+	Allowed       *bool        `json:"allowed"`
+	Rule          string       `json:"rule"`
+	Reason        string       `json:"reason"`
+	Limit         int64        `json:"limit"`
+	Remaining     int64        `json:"remaining"`
+	RetryAfterMs  float64      `json:"retryAfterMs"`
+	ResetMs       float64      `json:"resetMs"`
+	DelayMs       float64      `json:"delayMs"`
+	Permit        bool         `json:"permit"`
+	Reservation   string       `json:"reservation"`
+	Used          int64        `json:"used"`
+	Usage         []LimitUsage `json:"usage"`
+	Steps         []answerBody `json:"steps"`
+	BlockedByPlan bool         `json:"blockedByPlan"`
 	// Only on a stream.
 	Headers map[string]string `json:"headers"`
 }
@@ -91,6 +92,14 @@ type answerBody struct {
 func (b *answerBody) isValid() bool {
 	hasInvalidStep := slices.ContainsFunc(b.Steps, func(step answerBody) bool { return !step.isValid() })
 	return b.Allowed != nil && b.Reason != "" && isValidUsage(b.Usage) && !hasInvalidStep
+}
+
+func (b *answerBody) isBlock() bool {
+	return b.Reason == "blocked" && !b.BlockedByPlan || slices.ContainsFunc(b.Steps, func(step answerBody) bool { return step.isBlock() })
+}
+
+func (b *answerBody) reply(header http.Header) reply {
+	return reply{Decision: b.decision(header), isBlock: b.isBlock()}
 }
 
 func (b *answerBody) decision(header http.Header) Decision {

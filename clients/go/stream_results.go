@@ -27,7 +27,7 @@ func (r *result) replyTo(call *call) (reply, error) {
 	if r.problem != nil {
 		return parseResponse(call, r.status, r.header, r.problem)
 	}
-	return reply{Decision: r.answer.decision(r.header)}, nil
+	return r.answer.reply(r.header), nil
 }
 
 // A resultParser reads the lines of one stream in their order, because answers refer to earlier ones.

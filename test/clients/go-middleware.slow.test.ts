@@ -13,6 +13,7 @@ import { stopProcess } from '../support/processes/real-node.ts'
 import { temporaryCluster } from '../support/processes/test-clusters.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { buildWithWeir, WITHOUT_GO } from './go-module.ts'
+import { repeatRequest } from './repeat-request.ts'
 
 interface Scenario {
   name: string
@@ -83,7 +84,7 @@ test.for(shared.scenarios)('$name', async (scenario) => {
   const prefix = randomUUID()
   let runs = 0
   for (const request of scenario.requests) {
-    const { preflight, origin, path = '/', key = 'a', times = 1, status } = request
+    const { preflight, origin, path = '/', key = 'a', status } = request
     // In Go, requests with an empty key share one limit, and do not get 400.
     if (key === null && status === 400) continue
     const method = preflight ? 'OPTIONS' : (request.method ?? 'POST')
@@ -93,11 +94,11 @@ test.for(shared.scenarios)('$name', async (scenario) => {
       ...(origin && { origin: origin === 'same' ? url : origin }),
       ...(preflight && { 'access-control-request-method': 'POST' }),
     }
-    for (let sent = 0; sent < times; sent++) {
+    await repeatRequest(request, async () => {
       const response = await fetch(url + path, { method, headers, body: request.body ?? null })
       expect(response.status, await response.text()).toBe(status)
       expectFields(response, request)
-    }
+    })
     runs += request.runs
     expect(await state()).toMatchObject({ runs })
   }

@@ -171,9 +171,28 @@ def test_counts_of_preflights_are_bounded_and_last_a_minute(
 ) -> None:
     monkeypatch.setattr("weir._cors.monotonic", lambda: 0)
     preflights = Preflights()
-    assert [preflights.count(str(key), 1) for key in range(11_001)] == [0] * 11_000 + [60]
+
+    def passing() -> int:
+        return [preflights.count(f"key-{at}", f"2001:db8::{at}") for at in range(1100)].count(0)
+
+    assert (passing(), preflights.count("a", "2001:db8::1")) == (1000, 60)
+    preflights.earn("2001:db8::2")
+    preflights.earn("192.0.2.1")
+    assert passing() == 1
     monkeypatch.setattr("weir._cors.monotonic", lambda: 60)
-    assert [preflights.count("0", 1) for _ in range(2)] == [0, 60]
+    assert passing() == 1000
+    forwarded = (f"10.0.{at // 256}.{at % 256}/32" for at in range(10_000))
+    assert not any(preflights.count(key, "2001:db8::1") for key in forwarded)
+    assert passing() == 1000
+
+
+def test_flask_cors_serves_a_customer_if_the_plan_of_visitors_is_0(node: ScriptedNode) -> None:
+    visitor = decision(False, reason="blocked", blockedByPlan=True)
+    node.respond = lambda check: [visitor if check.get("cost") == 0 else decision(True)]
+    with closing(Client(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
+        send = flask_app(client, is_cors_first=False)
+        assert {send("OPTIONS", "/api", PREFLIGHT).status for _ in range(100)} == {200}
+        assert send("POST", "/api", CALL).status == 200
 
 
 @pytest.mark.parametrize("wrong", ["app.example", "https://*.example", f"{ORIGIN}/api", "null", 1])

@@ -35,6 +35,7 @@ def real_url() -> str:
 def test_shared(
     kind: str, scenario: Any, request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
 ) -> None:
+    request.getfixturevalue("monkeypatch").setattr("weir._cors.monotonic", lambda: 0)
     if (script := scenario.get("node")) is None:
         url = real_url()
     elif script == "down":

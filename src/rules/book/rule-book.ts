@@ -142,6 +142,15 @@ export class RuleBook {
     return this.#entries.get(rule)?.runTimeKeys !== undefined
   }
 
+  /** Whether callers of the rule can have different limits: by tiers, requests or limits of single keys. */
+  hasPlans({ name, limits, limitsFromRequest }: RuleDefinition): boolean {
+    const entry = this.#entries.get(name)
+    return (
+      isTiered(limits) ||
+      (limitsFromRequest ?? entry?.overrides ?? entry?.runTimeKeys) !== undefined
+    )
+  }
+
   /** Whether checks of the rule look for grants. */
   hasGrants(rule: string): boolean {
     return this.#entries.get(rule)?.grants !== undefined

@@ -304,7 +304,9 @@ export class RuleEvaluator {
       resetMs: waitMs,
       matched,
     })
-    return rule.mode === 'shadow' ? applyShadowMode(refusal) : refusal
+    if (rule.mode === 'shadow') return applyShadowMode(refusal)
+    const blockedByPlan = override === undefined && this.book.hasPlans(rule)
+    return blockedByPlan ? Object.assign(refusal, { blockedByPlan }) : refusal
   }
 
   #missingKeyAnswer({ rule, missing }: MissingKey): RuleAnswer {

@@ -18,6 +18,8 @@ export function fittingKey(key: string, sha256: Sha256): string {
 
 const OCTET = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)'
 const IPV4 = new RegExp(`^((?:${OCTET}\\.){3}${OCTET})(?::\\w*)?$`)
+/** What a socket reports for a client with IPv4. It needs no further parsing. */
+const SOCKET_IPV4 = new RegExp(`^(?:::ffff:)?((?:${OCTET}\\.){3}${OCTET})$`)
 /** The first group is an address of IPv6. Without brackets, a port is certain only after a complete one. */
 const IPV6_WITH_PORT = [
   /^\[([^\]]*)\](?::\w*)?$/,
@@ -35,6 +37,8 @@ const ADDRESS_LENGTH_MAX = 256
  */
 export function addressKey(address: string | null | undefined): string | undefined {
   if (typeof address !== 'string' || address.length > ADDRESS_LENGTH_MAX) return undefined
+  const usual = SOCKET_IPV4.exec(address)?.[1]
+  if (usual !== undefined) return `${usual}/32`
   const text = address.trim()
   const bare = IPV6_WITH_PORT.map((form) => form.exec(text)?.[1]).find(Boolean) ?? text
   const ipv4 = IPV4.exec(bare)?.[1]

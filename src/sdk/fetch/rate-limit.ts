@@ -10,7 +10,6 @@ import { costDenial, type Denial, limitDenial, missingKeyDenial } from '../guard
 import { HeldTokens, warnAboutKeptTokens } from '../guard/held-tokens.ts'
 import {
   adjustWith,
-  policiesOf,
   RESERVATION_MS_MAX,
   settleWith,
   type UsedTokens,
@@ -110,11 +109,15 @@ class FetchGuard {
     return response
   }
 
-  async #respond(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
+  async #respond(request: Request, next: Handler, context: RequestContext): Promise<Response> {
     const count = context.count ?? this.#options.count ?? 'all'
     assertCount(count)
     const header = (name: string) => request.headers.get(name) ?? undefined
     const isCors = isBrowserPreflight({ method: request.method, header })
+    const handler: Handler = (answer) => {
+      if (!isCors) this.#preflights.earn(context.address)
+      return next(answer)
+    }
     const skips = () => this.#options.skip?.(request)
     if ((await (isCors ? unlessItFails(skips) : skips())) === true) return handler(undefined)
     const { rule, cost, onMissingKey } = this.#options
@@ -132,20 +135,30 @@ class FetchGuard {
     const given = await unlessItFails(() => this.#keyOf(request, context))
     if (given === undefined && onMissingKey === 'skip') return handler(undefined)
     if (!given)
-      return this.#preflight(request, keylessStep(rule, addressKey(context.address)), handler)
+      return this.#preflight(
+        request,
+        keylessStep(rule, addressKey(context.address)),
+        handler,
+        context,
+      )
     const { key } = withFittingKey({ rule, key: given })
     const check = await unlessItFails(() => this.#checkOf(request, key, 0))
-    return this.#preflight(request, check ?? keylessStep(rule, key), handler)
+    return this.#preflight(request, check ?? keylessStep(rule, key), handler, context)
   }
 
-  async #preflight(request: Request, check: Check, handler: Handler): Promise<Response> {
+  async #preflight(
+    request: Request,
+    check: Check,
+    handler: Handler,
+    { address }: RequestContext,
+  ): Promise<Response> {
     const { client, usage } = this.#options
     const given = await this.#preflights.ask([check], ([step = check]) =>
       client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
     )
     const answer = given && this.#receive(request, preflightAnswer(given))
     if (answer?.allowed === false) return this.#deny(request, denialOf(answer), answer)
-    const denial = this.#preflights.admit([check], answer && policiesOf({ answer, headers: {} }))
+    const denial = this.#preflights.admit([check], address)
     return denial === undefined ? handler(answer) : this.#deny(request, denial)
   }
 
@@ -187,7 +200,6 @@ class FetchGuard {
     if (check.limits) GivenLimits.of(client).note(this, withFittingKey(check), this.#warnings)
     if (!answer.allowed) return this.#deny(request, denialOf(answer), answer)
     if (answer.failure !== undefined) return handler(answer)
-    if (answer.permit) this.#preflights.rulesWithPermits.add(rule)
     if (answer.delayMs && maxWaitMs === undefined) {
       this.#warnings.once(`The rule "${rule}" spaces requests, but none waits: set "maxWaitMs".`)
     }

@@ -1,6 +1,7 @@
 import { problem } from '../../protocols/server/problem.ts'
 import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
+import { addressKey } from '../client/keys.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { Denial } from './denial.ts'
 import type { LimitAnswer } from './limiter-result.ts'
@@ -8,14 +9,10 @@ import { reportRejection } from './reports.ts'
 import type { WarningLog } from './warnings.ts'
 
 const MINUTE_MS = 60_000
-/** Browsers also send preflights for requests that are then refused. */
-const SPARE_PREFLIGHTS = 10
-/** For each minute, if it is not known how many requests the limits allow. */
-const ALLOWANCE_DEFAULT = 1_000
-/** Further keys share one count. */
-const KEYS_MAX = 10_000
-/** The rule, quota and window of an item of `RateLimit-Policy`, such as `"login/2";q=30;w=3600`. */
-const POLICY = /"([^"]*?)(?:\/\w+)?";q=(\d+);w=(\d+)/g
+/** A page can send all its preflights before its first request. */
+const ALLOWANCE = 1_000
+/** With more addresses, the next minute begins early. A shared count would let a flood refuse them all. */
+const ADDRESSES_MAX = 10_000
 
 /** A browser sends no body with a preflight, so a request that has one counts like any other. */
 export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): boolean {
@@ -23,13 +20,9 @@ export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): 
   return isPreflight(request) && !Number(header('content-length')) && !header('transfer-encoding')
 }
 
-const keylessSteps = new WeakSet<Step>()
-
 /** For a preflight that lacks its key, or what selects its limits: browsers add no API key to it. */
 export function keylessStep(rule: string, key = 'preflight'): Step {
-  const step = { rule, key, cost: 0 }
-  keylessSteps.add(step)
-  return step
+  return { rule, key, cost: 0 }
 }
 
 /** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
@@ -45,24 +38,24 @@ export function unlessItFails<Value>(
   }
 }
 
-/** Only a block or a failure refuses a preflight. Without credentials, it may be in the wrong tier. */
+function isBlock(answer: LimitAnswer): boolean {
+  return answer.reason === 'blocked' && !answer.blockedByPlan
+}
+
+/** Only a block or a failure refuses a preflight. It has no credentials, so its plan says nothing. */
 export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Answer {
   if (answer.allowed || answer.failure !== undefined) return answer
-  if ([answer, ...(answer.steps ?? [])].some(({ reason }) => reason === 'blocked')) return answer
+  if ([answer, ...(answer.steps ?? [])].some(isBlock)) return answer
   const passed = { ...answer, allowed: true, retryAfterMs: 0 }
   if (!('headers' in answer)) return passed
   const { 'retry-after': _, ...headers } = answer.headers as Record<string, string>
   return { ...passed, headers }
 }
 
-/**
- * A CORS preflight is checked with cost 0, and each process admits for a key 10 more preflights per
- * minute than its limits allow requests.
- */
+/** Each address has 1,000 preflights a minute, and one more for each of its requests that passes. */
 export class Preflights {
-  /** `RateLimit-Policy` shows permits like a rate, but they allow any number of requests. */
-  readonly rulesWithPermits = new Set<string>()
-  readonly #counts = new Map<string, number>()
+  readonly #used = new Map<string, number>()
+  readonly #earned = new Map<string, number>()
   readonly #warnings: WarningLog
   #minuteEndMs = 0
 
@@ -95,37 +88,43 @@ export class Preflights {
     }
   }
 
+  /** Call it for each request that passes and is no preflight. */
+  earn(address: string | null | undefined): void {
+    this.#renew()
+    const network = addressKey(address) ?? ''
+    this.#earned.set(network, (this.#earned.get(network) ?? 0) + 1)
+  }
+
   /** Counts a preflight that the limiter has not refused, or returns its denial. */
-  admit(steps: readonly Step[], policies = ''): Denial | undefined {
-    const nowMs = performance.now()
-    if (nowMs >= this.#minuteEndMs) {
-      this.#counts.clear()
-      this.#minuteEndMs = nowMs + MINUTE_MS
-    }
-    const raised: [string, number][] = []
-    for (const step of steps) {
-      const own = `${step.rule} ${step.key}`
-      const id = this.#counts.size < KEYS_MAX || this.#counts.has(own) ? own : ''
-      const count = this.#counts.get(id) ?? 0
-      const allowance = id === own ? this.#allowanceOf(step, policies) : ALLOWANCE_DEFAULT
-      if (count >= allowance) return this.#deny(step, Math.ceil(this.#minuteEndMs - nowMs))
-      raised.push([id, count + 1])
-    }
-    for (const [id, count] of raised) this.#counts.set(id, count)
+  admit(steps: readonly Step[], address: string | null | undefined): Denial | undefined {
+    const leftMs = this.#renew()
+    const network = addressKey(address) ?? ''
+    // Behind a proxy, only the key may have the address of the client.
+    const client = steps.map(({ key }) => addressKey(key.split('/')[0])).find(Boolean) ?? network
+    const used = this.#used.get(client) ?? 0
+    if (used >= ALLOWANCE + (this.#earned.get(network) ?? 0))
+      return this.#deny(steps[0] as Step, leftMs)
+    this.#used.set(client, used + 1)
     return undefined
   }
 
-  #allowanceOf(step: Step, policies: string): number {
-    if (keylessSteps.has(step) || this.rulesWithPermits.has(step.rule)) return ALLOWANCE_DEFAULT
-    const requests = [...policies.matchAll(POLICY)]
-      .filter(([, rule]) => rule === step.rule || rule === encodeURIComponent(step.rule))
-      .map(([, , quota, seconds]) => Number(quota) * (1 + Math.floor(60 / Number(seconds))))
-    return requests.length === 0 ? ALLOWANCE_DEFAULT : SPARE_PREFLIGHTS + Math.min(...requests)
+  /** Begins the next minute if it is due. Returns the milliseconds until the minute ends. */
+  #renew(): number {
+    const nowMs = performance.now()
+    if (
+      nowMs >= this.#minuteEndMs ||
+      Math.max(this.#used.size, this.#earned.size) > ADDRESSES_MAX
+    ) {
+      this.#used.clear()
+      this.#earned.clear()
+      this.#minuteEndMs = nowMs + MINUTE_MS
+    }
+    return Math.ceil(this.#minuteEndMs - nowMs)
   }
 
   #deny({ rule }: Step, retryAfterMs: number): Denial {
     this.#warnings.once(
-      `A key of the rule "${rule}" sends too many preflights, and gets 429. If they come from browsers, put the CORS handler first, before the limit.`,
+      `A client of the rule "${rule}" sends too many preflights, and gets 429. If they come from browsers, put the CORS handler first, before the limit.`,
     )
     const seconds = `${Math.ceil(retryAfterMs / 1_000)}`
     const body = problem('quota_exceeded', `Too many preflights: retry in ${seconds} s.`, {

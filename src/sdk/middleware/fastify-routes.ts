@@ -1,5 +1,6 @@
 import type { FastifyContextConfig, FastifyRequest } from 'fastify'
 import { originSet } from '../guard/cors-headers.ts'
+import { Preflights } from '../guard/preflights.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { checkSourceAndRules, FASTIFY_OPTIONS, OptionError, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
@@ -25,12 +26,15 @@ const PLUGIN = 'weir/fastify'
 export class RouteGuards {
   readonly #options: RateLimitOptions
   readonly #warnings: Warnings
+  /** All routes share them, because a preflight has another route than its request. */
+  readonly preflights: Preflights
   readonly #defaultGuard: RouteGuard | undefined
   readonly #guardsByRoute = new WeakMap<object, RouteGuard | undefined>()
 
   /** @throws OptionError */
   constructor(options: RateLimitOptions, warnings: Warnings) {
     this.#warnings = warnings
+    this.preflights = new Preflights(warnings)
     this.#options = validOptions(PLUGIN, options, FASTIFY_OPTIONS, warnings)
     this.#defaultGuard = this.#createGuard(PLUGIN, this.#options)
   }
@@ -65,7 +69,7 @@ export class RouteGuards {
     checkSourceAndRules(owner, options, this.#warnings)
     const { rule, all, hook = 'onRequest', count = 'all', onDenied, compare } = options
     if (rule === undefined && all === undefined) return undefined
-    const guard = new RateLimitGuard(options, options, this.#warnings)
+    const guard = new RateLimitGuard(options, options, this.#warnings, this.preflights)
     return { guard, hook, count, onDenied, compare, origins: originSet(options.origins) }
   }
 }

@@ -25,6 +25,7 @@ import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { afterCall, ResponseWatch } from './outcome/response-watch.ts'
 import { publicError } from './public-error.ts'
 import { type GuardResult, runDecision } from './rate-limit-guard.ts'
+import { isPreflightRequest } from './request-key.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
@@ -96,6 +97,7 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
         return
       }
       if (decision !== undefined) postponed.set(request, decision.routeGuard)
+      else if (!isPreflightRequest(request.raw)) guards.preflights.earn(request.ip)
       next()
     }
     runDecision(decide, apply, (error) => fail(exchange, error))

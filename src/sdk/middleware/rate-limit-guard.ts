@@ -9,7 +9,6 @@ import { HeldTokens, type TokenReturn, warnAboutKeptTokens } from '../guard/held
 import {
   type LimitAnswer,
   type LimiterResult,
-  policiesOf,
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
@@ -81,6 +80,7 @@ export class RateLimitGuard<Request extends object> {
     source: Source,
     options: GuardOptions<Request> & { readonly count?: unknown },
     warnings = new Warnings(),
+    preflights = new Preflights(warnings),
   ) {
     this.#options = options
     const state = LimiterState.of(source)
@@ -98,7 +98,7 @@ export class RateLimitGuard<Request extends object> {
     this.#steps = new RequestSteps(options, this.#proxyTrust, state.addresses)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
     const limiter = source.client ?? source.node
-    this.#preflights = new Preflights(warnings)
+    this.#preflights = preflights
     this.#givenLimits = GivenLimits.of(limiter)
     this.#loadReporters = new Map(
       this.#steps.rules.map((rule) => [
@@ -149,7 +149,7 @@ export class RateLimitGuard<Request extends object> {
     return whenKnown(this.#withPlainAddresses(steps, ask), (given): GuardResult => {
       const result = given && this.#receive(request, forPreflight(given))
       if (result?.answer.allowed === false) return limitDenial(result)
-      return this.#preflights.admit(steps, result && policiesOf(result)) ?? NOT_LIMITED
+      return this.#preflights.admit(steps, addressOf(request)) ?? NOT_LIMITED
     })
   }
 
@@ -191,13 +191,11 @@ export class RateLimitGuard<Request extends object> {
     counted: CountedRequest<Request, Response>,
     next: () => void,
   ): void {
+    if (!isPreflightRequest(counted.request)) this.#preflights.earn(addressOf(counted.request))
     this.#follow(result, raw, counted)
     const permits = result.held?.permits
     if (!permits?.length) next()
-    else {
-      for (const { rule } of permits) this.#preflights.rulesWithPermits.add(rule)
-      runAsHolder(permits, raw, next)
-    }
+    else runAsHolder(permits, raw, next)
   }
 
   #follow<Response extends { readonly statusCode: number }>(
@@ -369,6 +367,10 @@ function traceparentOf({
   return typeof headers?.traceparent === 'string' ? headers.traceparent : undefined
 }
 
+function addressOf({ ip, socket }: AddressedRequest): string | undefined {
+  return ip ?? socket?.remoteAddress
+}
+
 function forPreflight(result: LimiterResult): LimiterResult {
   return { ...result, answer: preflightAnswer(result.answer) }
 }
@@ -405,9 +407,9 @@ class AllowList {
     this.#networks = entries.flatMap((entry) => parseNetwork(entry) ?? [])
   }
 
-  includes({ ip, socket }: AddressedRequest): boolean {
+  includes(request: AddressedRequest): boolean {
     if (this.#networks.length === 0) return false
-    const client = networkOf(ip ?? socket?.remoteAddress ?? '')
+    const client = networkOf(addressOf(request) ?? '')
     return (
       client !== undefined && this.#networks.some((network) => containsNetwork(network, client))
     )

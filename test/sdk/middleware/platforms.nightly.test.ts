@@ -129,7 +129,7 @@ describe.for(PLATFORMS)('%s', (platform) => {
 
   test.for([
     [CALL, 6, 429],
-    [PREFLIGHT, 16, 200],
+    [PREFLIGHT, 20, 200],
   ] as const)('OPTIONS with %j reaches a handler %i times', async ([headers, runs, status]) => {
     const { send, work } = await start(platform)
     await Promise.all(Array.from({ length: 20 }, () => send('OPTIONS', headers)))

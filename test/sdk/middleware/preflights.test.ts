@@ -1,7 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Preflights } from '../../../src/sdk/guard/preflights.ts'
 import { WarningLog } from '../../../src/sdk/guard/warnings.ts'
+import { rateLimit } from '../../../src/sdk/middleware/fastify.ts'
 import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { createFastify } from './apps.ts'
 import { type GUARDS, type Limit, startGuarded } from './every-guard.ts'
 
 // The cases that all languages share are in scenarios.slow.test.ts.
@@ -11,7 +13,9 @@ const RULES = {
   rules: [
     { name: 'two', limits: [{ rate: '2/d' }], limits_from_request: true },
     { name: 'jobs', limits: [{ algorithm: 'concurrency', count: 1, expires: '1h' }] },
+    { name: 'paid', tier: '{descriptor.plan}', tier_default: 'none' },
   ],
+  tiers: { none: { limits: [{ rate: '0/s' }] } },
   overrides: [{ rule: 'two', key: '127.0.0.0/8', limits: [{ rate: '0/s' }] }],
 }
 
@@ -91,29 +95,97 @@ describe.for(['Express 5', 'Fastify', 'weir/fetch'] as const)('%s', (guard) => {
   )
 })
 
+test('a plan of 0 in one step neither refuses a preflight nor hides the block of another', async () => {
+  const app = await start('Express 5', { all: [{ rule: 'paid' }, { rule: 'two' }] })
+  expect(await app.preflight('a')).toEqual([200, '0'])
+  expect(await app.preflight(null)).toEqual([429, null])
+})
+
+test('streams and batches tell a plan of 0 from a block of the same rule', async () => {
+  const { client } = await start('weir/fetch', { rule: 'two' })
+  const checks = ['a', '127.0.0.1', 'b'].map((key) => ({
+    rule: 'two',
+    key,
+    limits: [{ rate: '0/s' }],
+  }))
+  const answers = await client.checkAll(checks)
+  for (const check of [...checks, ...checks]) answers.push(await client.check(check))
+  expect(answers.map((one) => 'blockedByPlan' in one)).toEqual(
+    Array(3).fill([true, false, true]).flat(),
+  )
+})
+
+test('in Fastify, requests of all routes earn preflights for the route that answers them', async () => {
+  const { client } = await start('weir/fetch', { rule: 'two' })
+  const earn = vi.spyOn(Preflights.prototype, 'earn')
+  const admit = vi.spyOn(Preflights.prototype, 'admit')
+  onTestFinished(() => void vi.restoreAllMocks())
+  const app = createFastify()
+  await app.register(rateLimit, { client, rule: 'paid' })
+  const routes = {
+    '/own': { rule: 'jobs' },
+    '/skipped': { skip: () => true },
+    '/free': false,
+  } as const
+  for (const [url, weir] of Object.entries(routes))
+    app.get(url, { config: { weir } }, async () => 'work')
+  const headers = { origin: PREFLIGHT.origin, 'access-control-request-method': 'GET' }
+  await app.inject({ method: 'OPTIONS', url: '/own', headers })
+  for (const url of [...Object.keys(routes), '/refused']) await app.inject({ url })
+  expect(earn.mock.contexts.map((one) => one === admit.mock.contexts[0])).toEqual([
+    true,
+    true,
+    true,
+  ])
+})
+
 describe('the allowance', () => {
-  const POLICIES = '"user";q=6;w=3600, "team/1";q=10;w=1, "team/2";q=9000;w=86400'
+  const OFFICE = '192.0.2.1'
 
-  /** Returns a function that says how many of 12,000 preflights pass. It gets their keys by rule. */
+  /** `passing` says how many of 1,100 preflights pass. By default, each has another key. */
   function flood() {
-    const preflights = new Preflights(new WarningLog(() => undefined))
-    return (keysOf: (at: number) => Record<string, string>) =>
-      Array.from({ length: 12_000 }, (_, at) => Object.entries(keysOf(at)))
-        .map((keys) => keys.map(([rule, key]) => ({ rule, key })))
-        .filter((steps) => preflights.admit(steps, POLICIES) === undefined).length
-  }
-
-  test('is that of each step, and renews after a minute', () => {
     const now = vi.spyOn(performance, 'now').mockReturnValue(0)
     onTestFinished(() => now.mockRestore())
-    const passing = flood()
-    expect(passing(() => ({ team: 't', user: 'a' }))).toBe(16)
-    expect(passing((at) => ({ team: 't', user: `${at}` }))).toBe(620 - 16)
+    const preflights = new Preflights(new WarningLog(() => undefined))
+    const passing = (address?: string, key?: string) =>
+      Array.from({ length: 1_100 }, (_, at) => [{ rule: 'api', key: key ?? `key-${at}` }]).filter(
+        (steps) => preflights.admit(steps, address) === undefined,
+      ).length
+    return { now, preflights, passing }
+  }
+
+  test('grows with the requests of the address, and renews after a minute', () => {
+    const { now, preflights, passing } = flood()
+    expect(passing(OFFICE)).toBe(1_000)
+    for (const address of [OFFICE, `::ffff:${OFFICE}`, '192.0.2.2']) preflights.earn(address)
+    expect(passing(OFFICE)).toBe(2)
     now.mockReturnValue(60_000)
-    expect(passing(() => ({ team: 't', user: 'a' }))).toBe(16)
+    expect(passing(OFFICE)).toBe(1_000)
   })
 
-  test('is shared by all keys after the first 10,000', () => {
-    expect(flood()((at) => ({ user: `${at}` }))).toBe(11_000)
+  test('is that of each network, also if visitors share a key', () => {
+    const { passing } = flood()
+    const addresses = [OFFICE, '2001:db8::1', '2001:db8::2', undefined]
+    expect(addresses.map((address) => passing(address, 'anonymous'))).toEqual([
+      1_000, 1_000, 0, 1_000,
+    ])
+  })
+
+  test('is that of the address in the key behind a proxy', () => {
+    const { preflights, passing } = flood()
+    for (const key of [OFFICE, '2001:db8::/64']) expect(passing('10.0.0.1', key)).toBe(1_000)
+    preflights.earn('10.0.0.1')
+    expect(passing('10.0.0.1', `${OFFICE}/32`)).toBe(1)
+  })
+
+  test.for(['earn', 'admit'])('renews after `%s` has seen more than 10,000 addresses', (method) => {
+    const { preflights, passing } = flood()
+    passing(OFFICE)
+    for (let at = 0; at <= 10_000; at++) {
+      const address = `10.0.${at >> 8}.${at & 255}`
+      if (method === 'earn') preflights.earn(address)
+      else preflights.admit([{ rule: 'api', key: 'a' }], address)
+    }
+    expect(passing(OFFICE)).toBe(1_000)
   })
 })

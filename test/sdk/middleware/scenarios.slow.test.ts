@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
+import { repeatRequest } from '../../clients/repeat-request.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { clientWithoutNode, openClient, startScripted } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
@@ -52,13 +53,13 @@ describe.for(GUARDS)('%s', (guard) => {
       ...(descriptors !== undefined && { descriptors: () => descriptors }),
     }))
     const app = await startGuarded(guard, limits, scenario.appAllows)
-    for (const { times = 1, status, runs, fields = {}, ...request } of scenario.requests) {
+    for (const { status, runs, fields = {}, ...request } of scenario.requests) {
       app.handle.mockClear()
-      for (let sent = 0; sent < times; sent++) {
+      await repeatRequest(request, async () => {
         const response = await app.send(request)
         expect(response.status, await response.text()).toBe(status)
         expectFields(response, fields)
-      }
+      })
       expect(app.handle).toHaveBeenCalledTimes(runs)
     }
     const kinds = [...(await warnings.read()), ...app.logged()].flatMap((text) =>

@@ -7,11 +7,13 @@ from time import monotonic
 from typing import NamedTuple
 
 from ._headers import Headers, by_name
+from ._keys import address_key
 
-ALLOWANCE_WITHOUT_RATE = 1000
-_ALLOWANCE_EXTRA = 10
+_ALLOWANCE = 1000
+"""A page can send all its preflights before its first request."""
+_ADDRESSES_MAX = 10_000
+"""With more, the next minute begins early. A shared count would let a flood refuse them all."""
 _MINUTE_SECONDS = 60
-_KEYS_MAX = 10_000
 _ORIGINS_MAX = 1000
 _ORIGIN_LENGTH_MAX = 300
 _ALLOW_ORIGIN = "access-control-allow-origin"
@@ -40,28 +42,38 @@ class CorsRequest(NamedTuple):
         return cls(None if is_same else origin, is_preflight)
 
 
-def allowance_of(policies: str) -> int:
-    """The preflights of a key in a minute. `policies` is the field RateLimit-Policy."""
-    rates = re.findall(r";q=(\d+);w=([1-9]\d*)", policies)
-    counts = [int(quota) * (1 + _MINUTE_SECONDS // int(window)) for quota, window in rates]
-    return _ALLOWANCE_EXTRA + min(counts) if counts else ALLOWANCE_WITHOUT_RATE
-
-
 class Preflights:
-    """It has no lock, which a fork could copy. A race between threads costs a count."""
+    """Each address has 1,000 preflights a minute, and one more for each request that passes.
+
+    It has no lock, which a fork could copy. A race between threads costs a count.
+    """
 
     def __init__(self) -> None:
-        self._counts: dict[str, int] = {}
+        self._used: dict[str | None, int] = {}
+        self._earned: dict[str | None, int] = {}
         self._ends_at = -math.inf
 
-    def count(self, key: str, allowance: int) -> int:
+    def earn(self, address: str | None) -> None:
+        self._renew()
+        network = address_key(address or "")
+        self._earned[network] = self._earned.get(network, 0) + 1
+
+    def count(self, key: str, address: str | None) -> int:
         """Returns 0 within the allowance, and else the seconds until the next minute."""
-        if (now := monotonic()) >= self._ends_at:
-            self._counts, self._ends_at = {}, now + _MINUTE_SECONDS
-        if key not in self._counts and len(self._counts) >= _KEYS_MAX:
-            key, allowance = "", ALLOWANCE_WITHOUT_RATE
-        count = self._counts[key] = self._counts.get(key, 0) + 1
-        return 0 if count <= allowance else math.ceil(self._ends_at - now)
+        seconds, network = self._renew(), address_key(address or "")
+        # Behind a proxy, only the key may have the address of the client.
+        client = address_key(key.partition("/")[0]) or network
+        if (used := self._used.get(client, 0)) >= _ALLOWANCE + self._earned.get(network, 0):
+            return seconds
+        self._used[client] = used + 1
+        return 0
+
+    def _renew(self) -> int:
+        """Begins the next minute if it is due. Returns the seconds until the minute ends."""
+        now = monotonic()
+        if now >= self._ends_at or max(len(self._used), len(self._earned)) > _ADDRESSES_MAX:
+            self._used, self._earned, self._ends_at = {}, {}, now + _MINUTE_SECONDS
+        return math.ceil(self._ends_at - now)
 
 
 class Origins:

@@ -12,11 +12,11 @@ from typing import Any, Literal, NamedTuple
 
 from ._answer import Answer, Failure, RequestError
 from ._calls import COST_MAX
-from ._cors import ALLOWANCE_WITHOUT_RATE, Origins, Preflights, allowance_of
+from ._cors import Origins, Preflights
 from ._denial_text import denial_text
 from ._given_limits import note_limits
 from ._headers import Headers, exposed, with_limit_headers
-from ._keys import address_key, fit_key
+from ._keys import address_key
 from ._warnings import Warnings
 
 OnFailure = Literal["open", "closed"]
@@ -40,6 +40,7 @@ class Denial:
 class Check(NamedTuple):
     arguments: dict[str, Any]
     """Those of `check`, and of the `refund` that returns its permit."""
+    address: str | None
     is_preflight: bool
     is_anonymous: bool = False
     """Whether a preflight lacks its key, or what selects the limits of its key."""
@@ -78,7 +79,7 @@ class Guard:
         # A program may override `check` without the newer arguments, so unused ones are left out.
         self.only_for_check: dict[str, Any] = {"usage": True} if self.usage else {}
         self.has_permits = False
-        """Whether a request has taken a permit. RateLimit-Policy shows permits like a rate."""
+        """Whether a request has taken a permit."""
         self._origins, self._preflights = Origins(self.origins), Preflights()
         self._warnings = Warnings()
         self._warn = self._warnings.every_minute
@@ -88,6 +89,8 @@ class Guard:
         address, key = self.address_of(request), None
         try:
             if self.skip and await _value(self.skip, request):
+                if not is_preflight:
+                    self._preflights.earn(address)
                 return None
             key = (
                 (address or "") if self.key is self.address_of else await _value(self.key, request)
@@ -96,7 +99,8 @@ class Guard:
                 cost = 0 if is_preflight else self.cost and await _value(self.cost, request)
                 limits = self.limits and await _value(self.limits, request)
                 descriptors = self.descriptors and await _value(self.descriptors, request)
-                return Check(self._arguments(key, address, cost, limits, descriptors), is_preflight)
+                arguments = self._arguments(key, address, cost, limits, descriptors)
+                return Check(arguments, address, is_preflight)
         except Exception:
             # Functions may rely on credentials or a body, which no preflight has.
             if not is_preflight:
@@ -104,7 +108,8 @@ class Guard:
         if not is_preflight:
             return self._missing_key()
         plain = (None if callable(one) else one for one in (self.limits, self.descriptors))
-        return Check(self._arguments(key or address or "", address or "", 0, *plain), True, True)
+        arguments = self._arguments(key or address or "", address or "", 0, *plain)
+        return Check(arguments, address, is_preflight=True, is_anonymous=True)
 
     def check_now(self, request: Any, is_preflight: bool) -> Check | Denial | None:
         """`check_of` without an event loop."""
@@ -125,8 +130,8 @@ class Guard:
             return Answer(True, "fallback_open", failure=Failure(outcome.code, outcome.detail))
         self.has_permits = self.has_permits or outcome.permit
         failure, is_open = outcome.failure, self.on_failure == "open"
-        if check.is_preflight and failure is None and outcome.reason != "blocked":
-            # Nothing else refuses a preflight. Without credentials, it may be in the wrong tier.
+        if check.is_preflight and failure is None and not _is_block(outcome):
+            # Nothing else refuses a preflight. It has no credentials, so its plan says nothing.
             headers = dict(outcome.headers)
             headers.pop("retry-after", None)
             return replace(outcome, allowed=True, retry_after_ms=0, headers=headers)
@@ -213,8 +218,9 @@ class Guard:
             advice = "wait for delay_ms of the answer in the handler"
             self._warn("delay", f'The rule "{self.rule}" delays requests: {advice}.')
         if check.is_preflight and answer.allowed:
-            return self._count_preflight(check, answer)
+            return self._count_preflight(check)
         if answer.allowed:
+            self._preflights.earn(check.address)
             return None
         seconds = max(1, math.ceil(answer.retry_after_ms / 1000))
         headers = {**answer.headers, "retry-after": str(seconds)}
@@ -229,15 +235,12 @@ class Guard:
         more["violated-policies"] = [policy]
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
 
-    def _count_preflight(self, check: Check, answer: Answer) -> Denial | None:
-        allowance = ALLOWANCE_WITHOUT_RATE
-        if not (check.is_anonymous or self.has_permits):
-            allowance = allowance_of(answer.headers.get("ratelimit-policy", ""))
-        if not (seconds := self._preflights.count(fit_key(check.arguments["key"]), allowance)):
+    def _count_preflight(self, check: Check) -> Denial | None:
+        if not (seconds := self._preflights.count(check.arguments["key"], check.address)):
             return None
         cause = f'The limit "{self.rule}" gets too many preflights'
         remedy = "put the CORS handler first, so that it answers them"
-        self._warnings.once("preflights", f"{cause} for a key, and refuses some: {remedy}.")
+        self._warnings.once("preflights", f"{cause} from a client, and refuses some: {remedy}.")
         detail, headers = f"{cause}: retry in {seconds} s.", {"retry-after": str(seconds)}
         more = {"retryAfterMs": seconds * 1000, "violated-policies": [self.rule]}
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
@@ -246,6 +249,10 @@ class Guard:
         cause = outcome.failure if isinstance(outcome, Answer) else outcome
         if cause is not None:
             self._warn("release", f"A request keeps its permit or its tokens: {cause.detail}")
+
+
+def _is_block(answer: Answer) -> bool:
+    return answer.reason == "blocked" and not answer.body.get("blockedByPlan")
 
 
 async def _value(option: object, request: object) -> Any:

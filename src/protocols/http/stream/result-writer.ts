@@ -81,6 +81,7 @@ function bodyOf(answer: RuleAnswer & { steps?: RuleAnswer[] }, headers?: HeaderF
     delayMs: answer.delayMs,
     adapt: answer.adapt,
     permit: answer.permit,
+    blockedByPlan: answer.blockedByPlan,
     used: answer.used,
     usage: answer.usage,
     steps: answer.steps?.map((step) => bodyOf(step)),

@@ -46,7 +46,7 @@ interface AnswerFrame {
 
 function frameOf(answer: RuleAnswer): AnswerFrame {
   const { allowed, rule, limit, reason, decidedBy, consistency } = answer
-  const { overshootBound, weight, owner, node, delayMs, adapt, permit } = answer
+  const { overshootBound, weight, owner, node, delayMs, adapt, permit, blockedByPlan } = answer
   const end = {
     reason,
     decidedBy,
@@ -58,6 +58,7 @@ function frameOf(answer: RuleAnswer): AnswerFrame {
     delayMs,
     adapt,
     permit,
+    blockedByPlan,
   }
   return {
     answer,
@@ -81,7 +82,8 @@ export function differOnlyInNumbers(one: RuleAnswer, other: RuleAnswer): boolean
     one.node === other.node &&
     one.delayMs === other.delayMs &&
     one.adapt === other.adapt &&
-    one.permit === other.permit
+    one.permit === other.permit &&
+    one.blockedByPlan === other.blockedByPlan
   )
 }
 

@@ -435,6 +435,7 @@ const DecisionBody = Type.Object({
   delayMs: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
   adapt: Type.Optional(AdaptBody),
   permit: Type.Optional(Type.Unsafe<boolean | undefined>({ type: 'boolean' })),
+  blockedByPlan: Type.Optional(Type.Unsafe<boolean | undefined>({ type: 'boolean' })),
   used: Type.Optional(Type.Unsafe<number | undefined>({ type: 'integer' })),
   usage: Type.Optional(UsageBody),
 })

@@ -43,6 +43,7 @@ const OTHER: Record<keyof typeof AnswerBody.properties, unknown> = {
   delayMs: 5,
   adapt: { percent: 70, text: 'why' },
   permit: true,
+  blockedByPlan: true,
   used: 3,
   usage: [],
   explain: { rules: [], unmatched: [] },
