@@ -196,20 +196,19 @@ func TestTheBlockOfAnAddressAppliesToAPreflightWithInvalidLimits(t *testing.T) {
 
 func TestPreflightCountsAreBoundedAndLastAMinute(t *testing.T) {
 	var counts preflightCounts
-	start, admitted := time.Now(), 0
-	take := func(key int, after time.Duration) time.Duration {
-		_, wait := counts.take([]Check{{Key: fmt.Sprint(key)}}, start.Add(after), func(Check) float64 { return 1 })
-		return wait
-	}
-	for key := range 12_000 {
-		if take(key, 0) == 0 {
-			admitted++
+	for at := range 12_000 {
+		address := fmt.Sprintf("10.0.%d.%d", at/256, at%256)
+		counts.earn(address)
+		if counts.take(nil, address) > 0 || max(len(counts.used), len(counts.earned)) > 10_001 {
+			t.Fatalf("%s is refused, or there are too many counts: %d", address, len(counts.used))
 		}
 	}
-	if admitted != 11_000 || len(counts.counts) != 10_001 {
-		t.Errorf("admitted %d with %d counts", admitted, len(counts.counts))
+	for range 1000 {
+		counts.take(nil, "192.0.2.1")
 	}
-	if take(0, 59*time.Second) != time.Second || take(0, time.Minute) != 0 {
+	wait := counts.take(nil, "192.0.2.1")
+	counts.end = counts.end.Add(-time.Minute)
+	if wait <= 0 || counts.take(nil, "192.0.2.1") != 0 {
 		t.Error("the count does not end after a minute")
 	}
 }

@@ -21,7 +21,15 @@ export const DIFFERENCES: Readonly<Record<Runner, readonly Difference[]>> = {
 }
 
 /** For a changed internal name that would keep other tests from running, a test that forbids new fields, or an unfaithful script. */
-export const REPAIRS: readonly Repair[] = []
+export const REPAIRS: readonly Repair[] = [
+  // Only so that the package compiles. The test of `preflightCounts` is among the differences.
+  {
+    file: 'clients/go/middleware_test.go',
+    find: '_, wait := counts.take([]Check{{Key: fmt.Sprint(key)}}, start.Add(after), func(Check) float64 { return 1 })',
+    replace: '_, wait := start, counts.take([]Check{{Key: fmt.Sprint(key)}}, "")',
+  },
+  { file: 'clients/go/middleware_test.go', find: 'counts.counts', replace: 'counts.used' },
+]
 
 /** A run in which fewer tests pass has lost files. */
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
