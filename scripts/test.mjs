@@ -46,8 +46,7 @@ async function runTests(args) {
     const hint = `; \`npm run test:all -- ${filter.join(' ')}\` looks in all suites`
     failures.push(`no test was found${filter.length === 0 || options.mode === 'all' ? '' : hint}`)
   }
-  const suite = filter.length === 0 ? options.mode : undefined
-  console.log(timeLines(vitest.state.getTestModules(), suite).join('\n'))
+  console.log(timeLines(vitest.state.getTestModules()).join('\n'))
   await vitest.close()
   return tally
 }

@@ -34,6 +34,8 @@ jobs:
         with:
           python-version: "3.x"
       - run: npm run test:nightly
+        env:
+          TEST_BUDGET_MINUTES: 45
 
   # All libraries are in the bundle, so `npm audit` of a user sees none of them.
   advisories:

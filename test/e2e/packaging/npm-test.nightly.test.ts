@@ -57,8 +57,19 @@ test('waits for root', ({ skip }) => skip('not root'))`
   const { status, lines } = runInTree({ 'test/good.test.ts': good }, command.split(' '))
   expect(lines.at(-1), lines.join('\n')).toBe('1 passed, 0 failed, 1 skipped')
   expect(lines).toContain('skipped: test/good.test.ts > waits for root: not root')
-  expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: .* budget of 3 min$/m)
+  expect(lines.join('\n')).toMatch(/ s {2}test\/good\.test\.ts\ntotal time: \d+ min \d+ s$/m)
   expect(lines.join('\n')).not.toContain('installing')
+  expect(status).toBe(0)
+})
+
+test.each([
+  ['60', 'within the budget of 60 min'],
+  ['0', 'ABOVE the budget of 0 min'],
+])('a run that CI gives %s minutes is %s, and passes', (minutes, verdict) => {
+  const good = `${vitest}\ntest('holds', () => expect(1).toBe(1))`
+  const command = ['env', `TEST_BUDGET_MINUTES=${minutes}`, process.execPath, 'scripts/test.mjs']
+  const { status, lines } = runInTree({ 'test/good.test.ts': good }, command)
+  expect(lines.find((line) => line.startsWith('total time'))).toContain(verdict)
   expect(status).toBe(0)
 })
 
