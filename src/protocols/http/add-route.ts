@@ -2,6 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import type {
   FastifyInstance,
+  FastifyPluginCallback,
   RouteGenericInterface,
   RouteHandlerMethod,
   RouteOptions,
@@ -60,8 +61,10 @@ export function addScope<Options>(
   add: (scope: FastifyInstance, options: Options) => void,
   options: Options,
 ): void {
-  app.register((scope, _options, done) => {
+  const plugin: FastifyPluginCallback = (scope, _options, done) => {
     add(scope, options)
     done()
-  })
+  }
+  // For a plugin without a name, Fastify searches all loaded modules.
+  app.register(Object.assign(plugin, { [Symbol.for('fastify.display-name')]: add.name }))
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { AjvCompiler, type ValidatorFactory } from '@fastify/ajv-compiler'
-import { type SerializerFactory, SerializerSelector } from '@fastify/fast-json-stringify-compiler'
+import type { Serializer, SerializerFactory } from '@fastify/fast-json-stringify-compiler'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import type { ValidateFunction } from 'ajv'
 import Fastify, {
@@ -39,6 +39,7 @@ import {
 } from './errors/error-handler.ts'
 import { RouteTable } from './route-table.ts'
 import { addHealthRoutes } from './routes/health.ts'
+import { serializerOf } from './serializers.ts'
 import { OrdinaryRequest } from './stream/upgrade.ts'
 import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
@@ -198,7 +199,6 @@ function discardBodies(app: FastifyInstance): void {
 
 /** Shared by all servers of the process, because it caches the validator of each schema. */
 const buildEagerValidator = AjvCompiler()
-const buildEagerSerializer = SerializerSelector()
 
 /**
  * Compilers that wait until a route is used for the first time. Most routes are for operators, who
@@ -224,12 +224,11 @@ const LAZY_COMPILERS: {
       return validate
     }
   },
-  buildSerializer(...options) {
-    const compile = buildEagerSerializer(...options)
+  buildSerializer() {
     return (route) => {
-      let compiled: ReturnType<typeof compile> | undefined
+      let compiled: Serializer | undefined
       return (body: unknown) => {
-        compiled ??= compile(route)
+        compiled ??= serializerOf(route)
         return compiled(body)
       }
     }

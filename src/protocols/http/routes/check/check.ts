@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { SerializerSelector } from '@fastify/fast-json-stringify-compiler'
-import type { FastifyInstance, FastifyReply, FastifySerializerCompiler } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -8,6 +7,7 @@ import { CHECK_ID_HEADER, USE_IDS_HEADER } from '../../check-id.ts'
 import { validatorOf } from '../../client-validators.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
+import { serializerOf } from '../../serializers.ts'
 import { STREAM_HEADER, STREAM_PROTOCOL } from '../../stream/protocol.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { answerBatch } from './check-batches.ts'
@@ -49,7 +49,7 @@ export function addCheckRoute(app: FastifyInstance, options: CheckRouteOptions):
     response: { 200: JointAnswerBody },
     validatorCompiler: ({ httpPart }) => validatorOf(httpPart as 'body' | 'headers'),
     // Compiled at the start. On a full machine, the first checks would wait for a second otherwise.
-    serializerCompiler: SerializerSelector()({}) as FastifySerializerCompiler<unknown>,
+    serializerCompiler: serializerOf,
     handler: ({ headers, body }, reply) => {
       if ('keys' in body || 'checks' in body) return answerBatch(options, body, headers, reply)
       addOffers(headers, reply)
