@@ -51,16 +51,17 @@ async function runTests(args) {
   return tally
 }
 
+let linted
 const prepared = await attempt(async () => {
   await install()
+  // Unlike the tests, the build leaves cores idle. The lint runs meanwhile, and reports at the end.
+  linted = tool('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.')
   await compile()
   await bundle()
   await declare()
 })
 let tally = { passed: 0, failed: 0, skipped: [] }
 if (prepared) {
-  // Tests often wait. The lint runs meanwhile, and reports after them.
-  const linted = tool('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.')
   // `test/e2e/fresh-build.ts` need not build again.
   process.env.DIST_IS_FRESH = 'true'
   tally = await runTests(process.argv.slice(2))

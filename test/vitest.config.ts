@@ -12,7 +12,7 @@ const REAL = 'test/{e2e,model,applications,clients}/**'
 /** Tests with real processes, and those that need a process of their own. */
 const E2E = [
   'test/e2e/**/*.test.ts',
-  'test/model/*.test.ts',
+  'test/model/*.{slow,nightly}.test.ts',
   'test/{applications,clients}/*.nightly.test.ts',
   'test/compatibility/surface*.test.ts',
   'test/cluster/libp2p/lifecycle*.test.ts',
@@ -93,6 +93,15 @@ const BUILDS_OF_SUITE: Readonly<Partial<Record<string, readonly string[]>>> = {
 const LONG =
   /\/(released-tests|regressions|bounds|config-stream|discovery|transport|seeds|snapshot-store)\.|\.nightly\./
 
+/**
+ * Quick tests run much code for a short time, so V8 would spend up to a third of the processor time on
+ * optimising it. Node 20 has only the expensive optimiser, which starts later with this budget.
+ */
+const LESS_OPTIMISING = [
+  '--no-turbo-inlining',
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : []),
+]
+
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     // A worker is used again only while files of its project follow each other.
@@ -119,7 +128,7 @@ export default defineConfig(({ mode }) => {
     hookTimeout: 5 * PATIENCE_MS,
     expect: { poll: { timeout: PATIENCE_MS, interval: 20 } },
     // The simulator makes many objects that do not live long.
-    execArgv: ['--max-semi-space-size=64'],
+    execArgv: ['--max-semi-space-size=64', ...(mode === 'quick' ? LESS_OPTIMISING : [])],
   }
   // More files at a time than there are cores, because many tests wait.
   const parallel = {
