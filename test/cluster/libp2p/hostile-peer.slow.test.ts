@@ -148,6 +148,9 @@ describe('a peer that invents topics', () => {
     await hostile.dial(multiaddr(address))
     const { streamsOutbound } = hostile.services.pubsub as unknown as GossipSub
     await until('their gossipsubs have met', () => streamsOutbound.has(nodeIdOf(high)))
+    // The flood keeps this process busy, and a stream that is still opening would time out.
+    const { streamsInbound } = victim.services.pubsub as unknown as GossipSub
+    await until('the victim reads the stream', () => streamsInbound.has(nodeIdOf(low)))
     const bogus = (from: number, count: number) => {
       const topics = Array.from({ length: count }, (_, i) => `bogus-${from + i}`)
       const subscriptions = topics.map((topic) => ({ subscribe: true, topic }))
