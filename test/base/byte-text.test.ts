@@ -2,8 +2,9 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BlockDecoder, decodeBytes, decodePercent, rawByteOf } from '../../src/base/byte-text.ts'
 import { queryReader } from '../../src/rules/matching/field-readers.ts'
+import { anyCodePoint } from '../support/any-code-point.ts'
 
-const text = fc.string({ unit: 'binary', maxLength: 4 })
+const text = fc.string({ unit: anyCodePoint, maxLength: 4 })
 const edge = fc.constantFrom(0x80, 0x8f, 0x90, 0xa0, 0xbf, 0xc0, 0xc2, 0xe0, 0xed, 0xf0, 0xf4, 0xff)
 const part = fc.oneof(
   text.map((one) => Buffer.from(one)),

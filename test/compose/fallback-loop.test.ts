@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Forwarder } from '../../cluster/routing/forwarder.ts'
 import type { RuleAnswer, WeirNode } from '../../src/index.ts'
+import { sampled } from '../support/quick-sample.ts'
 import { closeNodes, startNodes } from './regions/regional-nodes.ts'
 
 type Call = (node: WeirNode, check: { rule: string; key: string }) => unknown
@@ -11,7 +12,7 @@ const CALLS: Readonly<Record<string, Call>> = {
   reserve: async (node, check) => Reflect.get(await node.reserve(check), 'answer'),
 }
 
-test.each(Object.entries(CALLS))(
+test.each(sampled(Object.entries(CALLS)))(
   'a loop that awaits %s lets its node hear the owner again',
   async (_, call) => {
     const nodes = await startNodes([{ name: 'api', limits: [{ rate: '1000/d' }] }], [{}, {}])

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { sampled } from '../support/quick-sample.ts'
 import { DEVIATIONS } from './deviations.ts'
 import { play } from './play.ts'
 import { CASES } from './recorded-cases.ts'
@@ -8,7 +9,9 @@ import { nodesOf } from './world.ts'
 // the cases in which Weir intentionally differs, with the reason.
 
 describe('cases of other limiters', () => {
-  test.each(CASES.filter((one) => !DEVIATIONS.has(one.id) && nodesOf(one) === 1))('$id', play)
+  const cases = CASES.filter((one) => !DEVIATIONS.has(one.id) && nodesOf(one) === 1)
+
+  test.each(sampled(cases))('$id', play)
 
   test('include every listed deviation', () => {
     const ids = new Set(CASES.map(({ id }) => id))

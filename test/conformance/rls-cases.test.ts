@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { sampled } from '../support/quick-sample.ts'
 import { CONNECTION_CASES, RLS_DEVIATIONS } from './rls-deviations.ts'
 import {
   type RecordedAnswer,
@@ -89,8 +90,9 @@ function expected(one: RecordedAnswer, answer: object): object {
 describe('answers of envoyproxy/ratelimit', () => {
   const exceptions = [...RLS_DEVIATIONS.keys(), ...CONNECTION_CASES]
 
-  test.each(recorded.cases.filter(({ id }) => !exceptions.includes(id)))('$id: $title', (one) =>
-    play(one),
+  test.each(sampled(recorded.cases.filter(({ id }) => !exceptions.includes(id))))(
+    '$id: $title',
+    (one) => play(one),
   )
 
   test.each(budgets.cases.filter(({ id }) => !exceptions.includes(id)))('$id: $title', (one) =>

@@ -4,7 +4,7 @@ import type { TreeFile } from './tidy-rules.ts'
 
 // Who may import what. The rules compare resolved paths, so they hold at any depth of folders and for
 // any spelling of a path. Between folders with a `tsconfig.json` of their own, the compiler enforces
-// the direction, too: see `compiler.test.ts`.
+// the direction, too: see `compiler.slow.test.ts`.
 
 /** The entries of `src/`, from top to bottom. Each imports only itself and those after it. */
 export const WINGS = [
@@ -167,9 +167,10 @@ interface Import {
 export function wrongImports(files: readonly TreeFile[]): string[] {
   return files
     .filter(({ path }) => path.endsWith('.ts'))
-    .flatMap(({ path, text }) => {
+    .flatMap((file) => {
+      const { path } = file
       if (wingOf(path) === -1) return `${path}: move it into a wing (${WINGS.join(', ')})`
-      return importsOf(path, text).flatMap((found) => {
+      return importsOf(file).flatMap((found) => {
         const reason = objection(path, found)
         const what = found.target ?? 'a computed path'
         return reason === undefined ? [] : `${path}:${found.line} imports ${what}: ${reason}`
@@ -179,11 +180,11 @@ export function wrongImports(files: readonly TreeFile[]): string[] {
 
 /** The files and packages that are loaded together with the file `entry`. */
 export function loadedWith(entry: string, files: readonly TreeFile[]): string[] {
-  const texts = new Map(files.map(({ path, text }) => [path, text]))
+  const byPath = new Map(files.map((file) => [file.path, file]))
   const loaded = new Set([entry])
   for (const path of loaded) {
-    const text = texts.get(path)
-    for (const { target, kind } of text === undefined ? [] : importsOf(path, text)) {
+    const file = byPath.get(path)
+    for (const { target, kind } of file === undefined ? [] : importsOf(file)) {
       if (kind === 'static' && target !== undefined) loaded.add(target)
     }
   }
@@ -216,8 +217,16 @@ function wingOf(path: string): number | undefined {
   return top === 'src' ? WINGS.indexOf(entry) : undefined
 }
 
+const parsed = new WeakMap<TreeFile, Import[]>()
+
+function importsOf(file: TreeFile): Import[] {
+  const imports = parsed.get(file) ?? parseImports(file)
+  parsed.set(file, imports)
+  return imports
+}
+
 /** Static imports, exports from other modules, and dynamic imports. */
-function importsOf(path: string, text: string): Import[] {
+function parseImports({ path, text }: TreeFile): Import[] {
   const { program, module } = parseSync(path, text)
   const found = (specifier: string | undefined, at: number, kind: Import['kind']): Import => ({
     target: specifier?.startsWith('.') ? posix.join(posix.dirname(path), specifier) : specifier,

@@ -6,10 +6,7 @@ import { runWithBound } from '../../sim/swarm/run-with-bound.ts'
 
 // Short saved experiments, each of another invariant. `regressions.slow.test.ts` runs all of them.
 
-const SAMPLE = [
-  ...['1-60000906', '2-5201185', '4-4100528', '5-3001056', '6-4800375', '8-800013'],
-  ...['16-85', '19-34', '21-1000269', '23-5', '28-1000457'],
-]
+const SAMPLE = ['1-60000906', '5-3001056', '8-800013', '19-34', '21-1000269', '28-1000457']
 
 test.each(SAMPLE)('the saved experiment %s violates no invariant', (name) => {
   const file = fileURLToPath(new URL(`regressions/${name}.json`, import.meta.url))

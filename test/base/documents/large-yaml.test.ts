@@ -5,6 +5,7 @@ import { parseLargeJson } from '../../../src/base/documents/large-json.ts'
 import { parseLargeYaml } from '../../../src/base/documents/large-yaml.ts'
 import { parseYaml, YAML_NESTING_MAX } from '../../../src/base/documents/yaml-document.ts'
 import type { YamlDocument } from '../../../src/base/documents/yaml-value.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 // Large files are read by another parser. Small ones show that both give the same.
@@ -14,7 +15,7 @@ const UNPRINTABLE = /[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\u{10000}-\u{1
 
 const word = fc.oneof(
   fc.string({ maxLength: 6 }),
-  fc.string({ unit: 'binary', maxLength: 4 }),
+  fc.string({ unit: anyCodePoint, maxLength: 4 }),
   fc.constantFrom('1.10', '0o17', '1_000', 'yes', '~', '2026-12-31', '__proto__', 'a: b', ' x'),
 )
 const { value } = fc.letrec((tie) => ({

@@ -1,10 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { TextStore } from '../../../cluster/entries/text-store.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const text = fc.oneof(
-  fc.string({ unit: 'binary', minLength: 1, maxLength: 100 }),
+  fc.string({ unit: anyCodePoint, minLength: 1, maxLength: 100 }),
   fc.constantFrom('x', 'ÿ'.repeat(17), '€'.repeat(9_000), 'long '.repeat(6_000)),
 )
 

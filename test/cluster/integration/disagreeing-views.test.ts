@@ -11,6 +11,7 @@ import { Node } from '../../../src/core/node/node.ts'
 import { NOW_MS } from '../../support/core/limiters.ts'
 import { memberRecord, nodeOptions } from '../../support/core/nodes.ts'
 import { policyOf, ruleOf } from '../../support/core/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 const IDS = ['n0', 'n1', 'n2', 'n3'] as NodeId[]
 const RULE = ruleOf(policyOf(100, 1_000, 100))
@@ -119,7 +120,7 @@ describe('nodes with different rings', () => {
       expect(cluster.hops.every((hops) => hops >= 1 && hops <= HOPS_MAX)).toBe(true)
       expect(cluster.hops.length).toBeLessThanOrEqual(HOPS_MAX * submitted.length)
     })
-    fc.assert(property, { numRuns: 60 })
+    fc.assert(property, { numRuns: sampledRuns(60) })
   })
 
   it('never send a check back to its sender', () => {
@@ -130,7 +131,7 @@ describe('nodes with different rings', () => {
       const [first, second] = cluster.paths
       expect(second === undefined || second[1] !== first?.[0]).toBe(true)
     })
-    fc.assert(property, { numRuns: 60 })
+    fc.assert(property, { numRuns: sampledRuns(60) })
   })
 
   it('answer every check within 600 ms even if frames are lost between any of them', () => {
@@ -151,6 +152,6 @@ describe('nodes with different rings', () => {
         expect(cluster.hops.every((hops) => hops <= HOPS_MAX)).toBe(true)
       },
     )
-    fc.assert(property, { numRuns: 30 })
+    fc.assert(property, { numRuns: sampledRuns(30) })
   })
 })

@@ -6,6 +6,7 @@ import { Placement } from '../../../cluster/ring/placement.ts'
 import { VIRTUAL_NODES } from '../../../cluster/ring/ring-points.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
+import { sampled } from '../../support/quick-sample.ts'
 
 const KEYS = 10_000
 
@@ -125,7 +126,7 @@ describe('a placement', () => {
   })
 })
 
-describe.each(Object.entries(idSets))('keys on nodes with %s', (_, idAt) => {
+describe.each(sampled(Object.entries(idSets)))('keys on nodes with %s', (_, idAt) => {
   it.each([3, 5, 10])('are distributed evenly within 15 %% over %d nodes', (count) => {
     const placement = new Placement(members(count, idAt))
     const keyCounts = new Map<NodeId, number>()

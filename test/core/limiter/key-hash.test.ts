@@ -6,6 +6,7 @@ import {
   type KeyHash,
   KeyHasher,
 } from '../../../src/core/limiter/key-hash.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 
 /**
  * HalfSipHash-2-4 with 64-bit output, as published with the reference implementation: key bytes 00
@@ -88,7 +89,7 @@ describe('a key hasher', () => {
       return outputBytes(halfSipHash(KEY, countingText(2 * at), 2, 4))
     })
     expect(outputs).toEqual(PUBLISHED_VECTORS)
-    const text = fc.string({ unit: 'binary', maxLength: 300 })
+    const text = fc.string({ unit: anyCodePoint, maxLength: 300 })
     const word = fc.integer({ min: 0, max: 0xffff_ffff })
     fc.assert(
       fc.property(fc.record({ hi: word, lo: word }), text, (key, input) => {

@@ -9,6 +9,7 @@ import {
 } from '../../../src/core/limiter/local-mode.ts'
 import { limiterOf, NOW_MS, stateOf } from '../../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../../support/core/policies.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 /** Tokens per second, and the burst. */
 const R = 40
@@ -151,7 +152,7 @@ describe('nodes that decide the same key in local mode, each within its quota', 
       }
       expect(cluster.levelMax).toBeLessThanOrEqual(boundOf(count) + R / 1_000)
     })
-    fc.assert(property, { numRuns: 150 })
+    fc.assert(property, { numRuns: sampledRuns(150) })
   })
 
   test('reach this bound if each uses its quota at the same time', () => {

@@ -3,8 +3,9 @@ import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
+import { createClient } from '../../../src/sdk/client/index.ts'
 import { RateLimitClient } from '../../support/envoy/rate-limit-client.ts'
-import { openClient } from '../../support/http/test-servers.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { PATIENT_FORWARDS, repeatIfLate } from '../../support/processes/late-owners.ts'
 import { admittedBy, checkAt } from '../../support/processes/node-requests.ts'
 import { clusterOf, inspectionOf, keyOwnedBy } from '../../support/processes/real-cluster.ts'
@@ -55,9 +56,11 @@ describe('three nodes', () => {
     const [n1, n2, n3] = cluster.nodes as [RealNode, RealNode, RealNode]
     const envoy = new RateLimitClient(n2.rls ?? '')
     onTestFinished(() => envoy.close())
+    const client = createClient({ url: n1.url, onFailure: 'open', deadlineMs: PATIENCE_MS })
+    onTestFinished(() => client.close())
     await repeatIfLate(cluster.nodes, async (attempt) => {
       const key = `shared-${attempt}`
-      expect(await openClient(n1.url).check({ rule: 'api', key })).toMatchObject({ remaining: 29 })
+      expect(await client.check({ rule: 'api', key })).toMatchObject({ remaining: 29 })
       const descriptors = [{ entries: [{ key: 'user', value: key }] }]
       expect(await envoy.call({ domain: 'shop', descriptors })).toMatchObject({
         statuses: [{ limitRemaining: 28 }],

@@ -4,6 +4,7 @@ import { RateLimitHeaders } from '../../../src/protocols/http/rate-limit-headers
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { MemoryNode } from '../../support/in-process/memory-node.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 function start(limit: object) {
   const node = new MemoryNode(parseRulesValue([{ name: 'a', limits: [limit] }]))
@@ -60,5 +61,6 @@ test('a bucket has another token after this time, and not a second before', () =
       node.nowMs += 1_001
       expect(check(0).remaining).toBeGreaterThan(remaining)
     }),
+    { numRuns: sampledRuns(100) },
   )
 })

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/protocols/redis/protocol/inline-command.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { RedisClient } from '../../support/redis/redis-client.ts'
 import { startRedisServer } from '../../support/redis/redis-servers.ts'
@@ -38,7 +39,7 @@ const WORDS = [
 ]
 const word = fc.oneof(
   fc.constantFrom(...WORDS),
-  fc.string({ unit: 'binary' }).map((text) => Buffer.from(text).toString('latin1')),
+  fc.string({ unit: anyCodePoint }).map((text) => Buffer.from(text).toString('latin1')),
 )
 const command = fc
   .tuple(fc.constantFrom(...NAMES), fc.array(word, { maxLength: 6 }))

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { blockCounterName } from '../../../src/rules/book/counter-name.ts'
 import type { Matched } from '../../../src/rules/book/find-limits.ts'
 import { parseRules } from '../../../src/rules/loading/load.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 import { request } from '../request.ts'
 
@@ -248,7 +249,7 @@ describe('a request', () => {
 
 describe('any request', () => {
   const text = fc.oneof(
-    fc.string({ unit: 'binary', maxLength: 12 }),
+    fc.string({ unit: anyCodePoint, maxLength: 12 }),
     fc
       .array(fc.constantFrom('/', '..', '.', '%2e', '%', 'login', 'v1', '?', '*', ':', '[', '::1'))
       .map((parts) => parts.join('')),

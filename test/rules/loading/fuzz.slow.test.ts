@@ -5,6 +5,7 @@ import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { RuleBook } from '../../../src/rules/book/rule-book.ts'
 import { parseRules, parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { RulesError } from '../../../src/rules/loading/rules-error.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 
 /** Loading either gives rules with exact numbers, or a `RulesError` with places. */
 function loadsOrExplains(load: () => RuleBook, isText = false): void {
@@ -138,7 +139,7 @@ const fragments = [
 ]
 
 const yamlish = fc
-  .array(fc.oneof(fc.constantFrom(...fragments), fc.string({ unit: 'binary', maxLength: 4 })), {
+  .array(fc.oneof(fc.constantFrom(...fragments), fc.string({ unit: anyCodePoint, maxLength: 4 })), {
     maxLength: 60,
   })
   .map((parts) => parts.join(''))
@@ -178,7 +179,7 @@ it('a file that uses every feature is valid', () => {
 describe('loading rules either succeeds or throws a RulesError', () => {
   it('for any text', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), (text) =>
+      fc.property(fc.string({ unit: anyCodePoint }), (text) =>
         loadsOrExplains(() => parseRules(text, 'f'), true),
       ),
     )

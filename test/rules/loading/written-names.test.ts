@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { renderError } from '../../../src/base/documents/diagnostic.ts'
 import { parseRules } from '../../../src/rules/loading/load.ts'
+import { sampledRuns } from '../../support/quick-sample.ts'
 
 /** The names of tiers, then the warnings. */
 function tiersOf(tier: string, fallback = 'basic'): string[] {
@@ -33,6 +34,7 @@ describe('the name of a tier that YAML reads as a number', () => {
         expect(tiersOf(one)).toEqual(tiersOf(`"${one}"`))
         expect(tiersOf(one)[0] === tiersOf(other)[0]).toBe(one === other)
       }),
+      { numRuns: sampledRuns(100) },
     )
   })
 

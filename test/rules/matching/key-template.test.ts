@@ -2,7 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { KEY_BYTES_MAX } from '../../../src/core/limiter/check.ts'
 import { expandKey, parseKeyTemplate } from '../../../src/rules/matching/key-template.ts'
-import { sampledRuns } from '../../support/quick-sample.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
+import { sampled, sampledRuns } from '../../support/quick-sample.ts'
 import { request } from '../request.ts'
 
 function template(text: string) {
@@ -83,7 +84,7 @@ describe('a key', () => {
 
 /** Values that contain separators, encodings and reserved prefixes. */
 const value = fc.oneof(
-  fc.string({ unit: 'binary', maxLength: 8 }),
+  fc.string({ unit: anyCodePoint, maxLength: 8 }),
   fc
     .array(
       fc.constantFrom(
@@ -196,7 +197,7 @@ describe('all short values', () => {
         return expansion.type === 'key' ? expansion.key : ''
       }
       const collisions: string[][] = []
-      for (const a of short) {
+      for (const a of sampled(short)) {
         for (const b of short) {
           const key = keyOfPair(a, b)
           // A different pair with the same key would have another boundary.
@@ -236,7 +237,7 @@ describe('any text', () => {
       .array(
         fc.oneof(
           fc.constantFrom('{', '}', 'ip', '/', '24,64', 'header', '.', 'x'),
-          fc.string({ unit: 'binary', maxLength: 3 }),
+          fc.string({ unit: anyCodePoint, maxLength: 3 }),
         ),
         { maxLength: 12 },
       )

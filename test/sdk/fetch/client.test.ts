@@ -3,13 +3,14 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createClient } from '../../../src/sdk/fetch/index.ts'
 import { sha256 } from '../../../src/sdk/fetch/sha256.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
 test('the hash is that of Node, for every length and character', () => {
   const isSame = (text: string) => sha256(text) === createHash('sha256').update(text).digest('hex')
   const texts = Array.from({ length: 130 }, (_, length) => 'k'.repeat(length))
   expect([...texts, 'a\ud800'].filter((text) => !isSame(text))).toEqual([])
-  fc.assert(fc.property(fc.string({ unit: 'binary', maxLength: 200, size: 'max' }), isSame))
+  fc.assert(fc.property(fc.string({ unit: anyCodePoint, maxLength: 200, size: 'max' }), isSame))
 })
 
 test('a Unix socket in the URL names the option for it', () => {

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { PROBLEMS } from '../../../src/protocols/server/problem.ts'
+import { anyCodePoint } from '../../support/any-code-point.ts'
 import { mutated, mutations } from './mutation.ts'
 import type { Target } from './target.ts'
 
@@ -45,7 +46,7 @@ const HOSTILE: readonly unknown[] = [
 ]
 
 const rule = fc.constantFrom('demo', 'matched', '__proto__')
-const key = fc.oneof(fc.string({ unit: 'binary', maxLength: 20 }), fc.constant('__proto__'))
+const key = fc.oneof(fc.string({ unit: anyCodePoint, maxLength: 20 }), fc.constant('__proto__'))
 const cost = fc.nat(70)
 const values = fc.dictionary(fc.constantFrom('plan', 'x-api-key', '__proto__', 'cookie'), key)
 const named = fc.record({ rule, key, cost }, { requiredKeys: ['rule', 'key'] })

@@ -55,6 +55,7 @@ import { LOGICAL_MAX } from '../../../crdt/hybrid-logical-clock.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
 import type { Stamp } from '../../../crdt/lww-map.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
+import { anyCodePoint } from '../any-code-point.ts'
 
 /**
  * Arbitrary valid messages: every kind, every field within what `cluster/wire/message-codec.ts`
@@ -66,7 +67,7 @@ export function bytesOf(text: string): number {
 }
 
 function text(bytesMax: number): fc.Arbitrary<string> {
-  const any = fc.string({ unit: 'binary', minLength: 1, maxLength: 20 })
+  const any = fc.string({ unit: anyCodePoint, minLength: 1, maxLength: 20 })
   const odd = fc.constantFrom('__proto__', 'constructor', 'toString', '0', 'ü', '😀')
   return fc
     .oneof(any, odd, fc.constant('x'.repeat(bytesMax)))

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { type FileItem, readLimitFile } from '../../../../src/control/managed/files/limit-file.ts'
 import { COLUMNS, renderRow } from '../../../../src/control/managed/files/limit-row.ts'
 import type { LimitEntry } from '../../../../src/control/managed/limit-entry.ts'
+import { anyCodePoint } from '../../../support/any-code-point.ts'
 import { processorMs } from '../../../support/processor-time.ts'
 
 /** Reads a file that arrives in pieces of this length. */
@@ -94,7 +95,7 @@ describe('CSV from a spreadsheet', () => {
   })
 
   test('has the same limits after an export, whatever the keys are', async () => {
-    const key = fc.string({ unit: 'binary', minLength: 1 })
+    const key = fc.string({ unit: anyCodePoint, minLength: 1 })
     const formula = key.map((text) => `=${text}`)
     await fc.assert(
       fc.asyncProperty(

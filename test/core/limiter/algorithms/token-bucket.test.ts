@@ -4,6 +4,7 @@ import type { Decision } from '../../../../src/core/limiter/decision.ts'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 import { limiterOf, NOW_MS, stateOf } from '../../../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
 
 /** One key of one limiter, with checks at times relative to `NOW_MS`. */
 function bucket(...limits: readonly LimitPolicy[]) {
@@ -208,7 +209,7 @@ describe('any token bucket, with any times, costs and sweeps', () => {
         else expect(decision.remaining).toBe(Math.min(...remaining))
       }
     })
-    fc.assert(property, { numRuns: 400 })
+    fc.assert(property, { numRuns: sampledRuns(400) })
   })
 
   it('returns an exact retry delay: allowed at that time, and refused 1 ms earlier', () => {
@@ -223,6 +224,6 @@ describe('any token bucket, with any times, costs and sweeps', () => {
       if (retryAfterMs > 1) expect(testBucket.check(retryAfterMs - 1, cost).type).toBe('refused')
       expect(testBucket.check(retryAfterMs, cost).type).toBe('allowed')
     })
-    fc.assert(property, { numRuns: 300 })
+    fc.assert(property, { numRuns: sampledRuns(300) })
   })
 })

@@ -21,6 +21,7 @@ import {
   ruleOf,
   SLIDING,
 } from '../../../support/core/policies.ts'
+import { sampled } from '../../../support/quick-sample.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 // Limits change while keys are in use: each limit counts everything that was used before.
@@ -52,7 +53,7 @@ const pairs = Object.keys(POLICIES).flatMap((from) =>
   Object.keys(POLICIES).map((to) => [from, to] as const),
 )
 
-describe.each(pairs)('from %s to %s', (from, to) => {
+describe.each(sampled(pairs))('from %s to %s', (from, to) => {
   const before = POLICIES[from] as LimitPolicy
   const after = POLICIES[to] as LimitPolicy
 

@@ -14,6 +14,7 @@ import {
   sendRepair,
   stateOf,
 } from '../../../support/core/limiters.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
 
 const LIMIT = 1_000
 const RULE: Rule = {
@@ -108,6 +109,6 @@ test('replicas keep the sum and get equal digests, whichever ranges each one com
       expect(digests.slice(1)).toEqual([digests[0], digests[0]])
       expect(replicas.map(used)).toEqual([36, 36, 36])
     }),
-    { numRuns: 200 },
+    { numRuns: sampledRuns(200) },
   )
 })

@@ -7,6 +7,7 @@ import {
   KeyTable,
   NO_ROW,
 } from '../../../../src/core/limiter/store/key-table.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
 
 const ROWS_MAX = 12
 
@@ -119,7 +120,7 @@ describe('the key table', () => {
         model.expectMatch([...universe.values()])
       }
     })
-    fc.assert(property, { numRuns: 200 })
+    fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
   it('finds every key while it is full, and no others', () => {

@@ -15,6 +15,7 @@ import {
 } from '../../../support/core/limiters.ts'
 import { n1, n2, n3 } from '../../../support/core/nodes.ts'
 import { policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
 
 /** 100 tokens refilled in a second: slices of 125 ms, in which at most 113 are admitted. */
 const RULE = ruleOf(policyOf(100, 1_000, 100))
@@ -218,7 +219,7 @@ describe('counts messages', () => {
         expect(liveCounts(to, keys, NOW_MS, name)).toEqual(liveCounts(from, keys, NOW_MS, name))
       }
     })
-    fc.assert(property, { numRuns: 150 })
+    fc.assert(property, { numRuns: sampledRuns(150) })
   })
 
   it('list each rule once, in whatever order the keys come', () => {

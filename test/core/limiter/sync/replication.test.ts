@@ -22,6 +22,7 @@ import {
   twoLimiters,
 } from '../../../support/core/limiters.ts'
 import { limitBy, policyOf, ruleOf, SLIDING } from '../../../support/core/policies.ts'
+import { sampledRuns } from '../../../support/quick-sample.ts'
 
 const RULES = [
   ruleOf(policyOf(100, 1_000, 100)),
@@ -71,7 +72,7 @@ describe('replicas that exchange their counts', () => {
       expect(group.live(1)).toEqual(group.live(0))
       expect(group.live(2)).toEqual(group.live(0))
     })
-    fc.assert(property, { numRuns: 150 })
+    fc.assert(property, { numRuns: sampledRuns(150) })
   })
 
   it('become equal by repairs, whatever was lost, and then have nothing left to repair', () => {
@@ -85,7 +86,7 @@ describe('replicas that exchange their counts', () => {
       expect(group.repair(0, 2)).toBe(0)
       expect(group.repair(2, 1)).toBe(0)
     })
-    fc.assert(property, { numRuns: 150 })
+    fc.assert(property, { numRuns: sampledRuns(150) })
   })
 })
 
@@ -104,7 +105,7 @@ describe('digests', () => {
       const equal = JSON.stringify(coveredCounts(0)) === JSON.stringify(coveredCounts(1))
       expect(b.differingBuckets(digest).length === 0).toBe(equal)
     })
-    fc.assert(property, { numRuns: 200 })
+    fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
   it('show a difference in any slice that does not expire soon', () => {
@@ -144,7 +145,7 @@ describe('the counts of a replica', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: 200 })
+    fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
   it('contain exactly the admissions of each actor', () => {
@@ -162,7 +163,7 @@ describe('the counts of a replica', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: 100 })
+    fc.assert(property, { numRuns: sampledRuns(100) })
   })
 })
 

@@ -3,6 +3,7 @@ import { Placement } from '../../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { n1, n2, n3 } from '../../../support/core/nodes.ts'
 import { VirtualCluster } from '../../../support/core/virtual-cluster.ts'
+import { sampled } from '../../../support/quick-sample.ts'
 import { allowedOf, described } from './regional-cluster.ts'
 
 const POSITIONS = Array.from({ length: 10_000 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 0)
@@ -32,7 +33,7 @@ describe('a node with the capacity 2', () => {
   test('only takes keys from others, and is listed once for each', () => {
     const equal = new Placement([n1, n2, n3])
     const weighted = new Placement([n1, n2, n3], new Map([[n1, 2]]))
-    for (const at of POSITIONS) {
+    for (const at of sampled(POSITIONS)) {
       expect([n1, equal.owner(at)]).toContain(weighted.owner(at))
       expect(weighted.preferenceList(at, 3).sort()).toEqual([n1, n2, n3])
     }

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { CommandParser } from '../../../../src/protocols/redis/protocol/command-parser.ts'
 import { encodeCommand } from '../../../../src/protocols/redis/protocol/inline-command.ts'
 import { COMMAND_BYTES_MAX, WORDS_MAX } from '../../../../src/protocols/redis/resource-limits.ts'
+import { anyCodePoint } from '../../../support/any-code-point.ts'
 import { processorMs } from '../../../support/processor-time.ts'
 
 /** Reads everything that is complete: the words of each command, and the error that ends them. */
@@ -32,7 +33,7 @@ function parserOf(...words: readonly string[]): CommandParser {
 }
 
 test('reads the same commands however their bytes are split', () => {
-  const word = fc.string({ unit: 'binary' }).map((text) => Buffer.from(text).toString('latin1'))
+  const word = fc.string({ unit: anyCodePoint }).map((text) => Buffer.from(text).toString('latin1'))
   const commands = fc.array(fc.array(word, { minLength: 1, maxLength: 8 }), { maxLength: 8 })
   fc.assert(
     fc.property(commands, fc.array(fc.nat()), (sent, cuts) => {
