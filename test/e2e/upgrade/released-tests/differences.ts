@@ -125,6 +125,6 @@ export const REPAIRS: readonly Repair[] = [
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
   vitest: 1_280,
   'long vitest': 461,
-  pytest: 173,
+  pytest: 630,
   'go test': 52,
 }
