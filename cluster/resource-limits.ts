@@ -331,6 +331,8 @@ export const HAND_OVER_RESEND_MS = 5_000
 export const HAND_OVER_COMPARISON_MS = 1_000
 /** Members that die within this time may take all copies of a key with them. */
 export const COPIES_REPAIR_MS = 10_000
+/** When a node has all its links again after a split, its peers may still lack some for this long. */
+export const RELINKING_MS = 60_000
 /**
  * The counts of former nodes become summaries when the ring has not changed for this time. Shorter: nodes
  * write them anew after each step of a deployment.

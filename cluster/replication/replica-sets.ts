@@ -104,7 +104,7 @@ export class ReplicaSets {
   recipients(hashHi: number, nowMs: number): readonly Recipient[] {
     const membership = this.#membership
     const replicas = this.replicas(hashHi)
-    if (replicas.includes(membership.self.id)) return replicas
+    if (replicas.includes(membership.self.id)) return this.#withSpareCopy(replicas, hashHi)
     if (this.needsBroadcasts) return [...replicas, 'all']
     const { placement } = membership
     const heard = placement
@@ -112,7 +112,21 @@ export class ReplicaSets {
       .filter((id) => membership.isLinked(id) && !membership.hasMissedHeartbeat(id, nowMs))
     const isUnnoticed = this.#suspectsSplit(nowMs) && membership.unreachable(nowMs).size === 0
     const next = isUnnoticed ? heard : heard.slice(0, 2 * this.replicationFactor)
-    return [...new Set([...replicas, ...next])]
+    return this.#withSpareCopy([...new Set([...replicas, ...next])], hashHi)
+  }
+
+  /**
+   * A recipient without a link gets nothing, and after a split many links are missing for a while. If no
+   * copy would then outlast this node and its zone, the next linked node that does gets one.
+   */
+  #withSpareCopy(recipients: readonly NodeId[], hashHi: number): readonly NodeId[] {
+    const membership = this.#membership
+    const { placement, self } = membership
+    if (recipients.every((id) => id === self.id || membership.isLinked(id))) return recipients
+    const keepsCopy = (id: NodeId) => membership.isLinked(id) && this.zones.outlasts(id, self.id)
+    if (recipients.some(keepsCopy)) return recipients
+    const spare = placement.preferenceList(hashHi, placement.members.length).find(keepsCopy)
+    return spare === undefined ? recipients : [...recipients, spare]
   }
 
   /** Whether the peer will become a replica of some keys, with partial replication. */

@@ -21,6 +21,12 @@ export class Zones {
     return zones.size === 1 && !zones.has(undefined)
   }
 
+  /** Whether the first node stays if the second is lost with its zone. */
+  outlasts(id: NodeId, lost: NodeId): boolean {
+    const zone = this.#hasSeveral ? this.#zones.get(lost) : undefined
+    return zone === undefined ? id !== lost : this.#zones.get(id) !== zone
+  }
+
   forget(id: NodeId): void {
     this.set(id, undefined)
   }

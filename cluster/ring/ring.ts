@@ -13,6 +13,8 @@ export class Ring {
   needsRepair = false
   /** The ring before members have returned from a split. `DisplacedKeys` resets it. */
   beforeReturns: Placement | undefined
+  /** The ring before members were lost with their counts. `DisplacedKeys` resets it. */
+  beforeLosses: Placement | undefined
   /** The capacities above 1. */
   readonly #capacities = new Map<NodeId, number>()
 
@@ -20,6 +22,7 @@ export class Ring {
   setMember(id: NodeId, isIn: boolean, nowMs: number, isOrderly = false): void {
     if (this.placement.has(id) === isIn) return
     if (isIn && !isOrderly) this.beforeReturns ??= this.placement
+    if (!isIn && !isOrderly) this.beforeLosses ??= this.placement
     this.placement = this.placement.withMember(id, isIn, this.#copyCapacities())
     this.changedMs = nowMs
     this.needsRepair ||= !isOrderly
