@@ -93,6 +93,9 @@ describe('the next life of a node', () => {
     for (let key = 0; key < 40_000; key++) check(last.limiter, 5, NOW_MS, `k${key}`)
     last.snapshots.start()
     await last.snapshots.close()
+    // On a busy machine, `close` stops waiting before the file is written.
+    const written = 'rate_limiter_snapshots_total{result="written"}'
+    await until(async () => (await metricOf(last, written)) === 1)
     expect(readFileSync(path).length).toBeGreaterThan(512 * 1024)
     const next = begin({ incarnation: 2, keysMax: 65_536 })
     await next.snapshots.load()

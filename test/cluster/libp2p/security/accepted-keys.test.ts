@@ -38,6 +38,8 @@ describe.each([
 
     a.transport.replaceKeys([NEW])
     expect(a.transport.peersWithoutKey()).toEqual([old.transport.self])
+    // On a busy machine, an earlier dial may have timed out.
+    transports.faults('old').length = 0
     a.transport.disconnect(old.transport.self, 'its key was removed')
     await until('it is refused', () =>
       transports.faults('old').some(({ type }) => type === 'dial-failed'),
