@@ -7,12 +7,11 @@ import { readExperiment } from '../../../sim/command/experiment-file.ts'
 import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../../sim/swarm/draw-experiment.ts'
-import { sampledRuns } from '../../support/quick-sample.ts'
 
 const asSaved = (experiment: Experiment): unknown => JSON.parse(JSON.stringify(experiment))
 
 test('every experiment that the simulator writes is valid', () => {
-  for (let seed = 1; seed <= sampledRuns(300); seed++) {
+  for (let seed = 1; seed <= 300; seed++) {
     expect(findExperimentErrors(asSaved(drawExperiment(seed, {}))), `seed ${seed}`).toEqual([])
   }
   for (const { name, experiment, setting } of SCENARIOS) {
