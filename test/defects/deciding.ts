@@ -165,7 +165,7 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/replication/replica-sets.ts',
-        find: 'if (replicas.includes(membership.self.id)) return replicas',
+        find: 'if (replicas.includes(membership.self.id)) return this.#withSpareCopy(replicas, hashHi)',
         replace: 'if (replicas.length > 0) return replicas',
       },
     ],
