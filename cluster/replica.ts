@@ -286,6 +286,11 @@ export class Replica {
     return this.membership.mode.isLarge && this.#ownershipTransfer.awaitsTransfers
   }
 
+  /** Whether this node may lack counts of keys that it has got from a node that leaves. */
+  get awaitsHandOver(): boolean {
+    return this.#handOverReceiver.awaitsCounts
+  }
+
   /** Whether counts may still be on their way to new replicas, after a change of the ring. */
   get movesCounts(): boolean {
     const { membership } = this

@@ -486,6 +486,11 @@ export const QUESTION_SUBJECT_BYTES_MAX = 32
 /** For rules with `overshoot`: the reports, and the changes of near keys, in one frame. */
 export const FRAME_REPORTS_MAX = 64
 export const FRAME_NEAR_KEYS_MAX = 1_024
+/** The same frame also has room for so many levels, rumours of near keys, and histories with their pauses. */
+export const FRAME_BUSY_KEYS_MAX = 256
+export const FRAME_NEAR_RUMOURS_MAX = 32
+export const FRAME_HISTORIES_MAX = 16
+export const FRAME_PAUSE_NUMBERS_MAX = 512
 /** Reports that one owner has not acknowledged. The next check is forwarded, and takes them along. */
 export const PEER_REPORTS_MAX = 2_048
 /** The near keys of all owners together. Each node has a copy of them. */

@@ -21,6 +21,12 @@ export class HandOverReceiver {
     return this.#unconfirmedParts.size > 0
   }
 
+  /** Whether a peer has left, and has not sent all its counts yet. */
+  get awaitsCounts(): boolean {
+    const peers = this.#dependencies.membership.linkedPeers()
+    return peers.some((peer) => this.#hasLeft(peer) && !this.#completePeers.has(peer))
+  }
+
   /** The counts have arrived before this message, so they are merged. */
   onSent(from: NodeId, { id, extent }: HandOverSentMessage): void {
     if (extent === 'part') {

@@ -15,12 +15,51 @@ export interface AdmissionReport extends KeyRef {
  *
  * - `reporting`: it still holds tokens that it has admitted before the change.
  * - `settled`: it holds none of them.
- * - `permitting`: all members are settled, and the receiver has the sender's whole list of near keys. So
- *   the receiver may admit the sender's other keys at once.
+ * - `permitting`: all members are settled, and the receiver has the sender's whole list. So the members
+ *   may divide a total anew.
  * - `left`: it books no further report.
  */
 export const OVERSHOOT_STAGES = ['reporting', 'settled', 'permitting', 'left'] as const
 export type OvershootStage = (typeof OVERSHOOT_STAGES)[number]
+
+/**
+ * For which keys the receiver's copy of the sender's list is complete. The order is on the wire.
+ *
+ * - `none`: a part of the list is still to come.
+ * - `overflow`: none, because the sender has too many near keys.
+ * - `earlier`: those for which an earlier message has said so. The sender has not scanned its new keys yet.
+ * - `all`: all that the sender owns under `terms`.
+ */
+export const LIST_EXTENTS = ['none', 'overflow', 'earlier', 'all'] as const
+export type ListExtent = (typeof LIST_EXTENTS)[number]
+
+/** What a key has used of its smallest limit, although it is not near. */
+export interface BusyKey {
+  readonly id: number
+  /** Fingerprint of the key's limits. */
+  readonly limitsId: number
+  readonly used: number
+  /** How long after `sentMs` all tokens are free again. */
+  readonly freeInMs: number
+}
+
+/** A key of any owner has come near a limit, this long before `sentMs`. */
+export interface NearRumour {
+  readonly id: number
+  readonly ageMs: number
+}
+
+/** When one bucket of a key was in use, for its next owner. */
+export interface BucketHistory extends KeyRef {
+  /** The position of the bucket among the key's limits. */
+  readonly index: number
+  /** By the sender's clock. */
+  readonly atMs: number
+  /** How long after `atMs` the bucket has drained. */
+  readonly busyMs: number
+  /** Two numbers for each time in which it was empty: how long before `atMs` that ended, and how long it took. */
+  readonly pauses: readonly number[]
+}
 
 /**
  * All that two nodes exchange for rules with `overshoot`. Each of them admits keys of the other, so the
@@ -54,4 +93,10 @@ export interface OvershootSyncMessage {
   /** The keys that have come near a limit, and those that are far from it again, by `keyId`. */
   readonly nearKeys: readonly number[]
   readonly farKeys: readonly number[]
+
+  readonly extent: ListExtent
+  /** The levels of some `farKeys`. Undefined if the sender has release 0.6, which tells no levels. */
+  readonly busyKeys: readonly BusyKey[] | undefined
+  readonly rumours: readonly NearRumour[]
+  readonly histories: readonly BucketHistory[]
 }

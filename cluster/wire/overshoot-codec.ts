@@ -1,11 +1,12 @@
 import { KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import {
   type AdmissionReport,
+  type BucketHistory, type BusyKey, LIST_EXTENTS, type ListExtent, type NearRumour,
   OVERSHOOT_STAGES,
   type OvershootStage,
   type OvershootSyncMessage,
 } from '../overshoot/overshoot-message.ts'
-import { FRAME_NEAR_KEYS_MAX, FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../resource-limits.ts'
+import { FRAME_BUSY_KEYS_MAX, FRAME_HISTORIES_MAX, FRAME_NEAR_RUMOURS_MAX, FRAME_PAUSE_NUMBERS_MAX, FRAME_NEAR_KEYS_MAX, FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../resource-limits.ts'
 import { TIME_MS_MAX } from './check-codec.ts'
 import type { FrameReader } from './frame-reader.ts'
 
@@ -25,11 +26,15 @@ export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
     message.isNewList,
     message.nearKeys,
     message.farKeys,
+    LIST_EXTENTS.indexOf(message.extent),
+    message.busyKeys?.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]) ?? null,
+    message.rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
+    message.histories.flatMap(encodeHistory),
   ]
 }
 
 export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
-  return {
+  const message = {
     type: 'overshoot-sync',
     sentMs: frame.uint(),
     incarnation: frame.uint(),
@@ -45,6 +50,42 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
     isNewList: frame.boolean(),
     nearKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
     farKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
+  } as const
+  // Release 0.6 ends here. It has a list only while it is permitting.
+  return Object.assign(message, {
+    extent: frame.optional(decodeExtent) ?? (message.stage === 'permitting' ? 'all' : 'none'),
+    busyKeys: frame.optional(() => frame.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey)),
+    rumours: frame.optional(() => frame.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)) ?? [],
+    histories: frame.optional(() => frame.tuples(FRAME_HISTORIES_MAX, decodeHistory)) ?? [],
+  })
+}
+
+function decodeExtent(frame: FrameReader): ListExtent {
+  return LIST_EXTENTS[frame.uint(LIST_EXTENTS.length - 1)] as ListExtent
+}
+
+function decodeBusyKey(item: FrameReader): BusyKey {
+  return { id: item.uint(), limitsId: item.uint32(), used: item.uint(), freeInMs: item.uint() }
+}
+
+function decodeRumour(item: FrameReader): NearRumour {
+  return { id: item.uint(), ageMs: item.uint(TIME_MS_MAX) }
+}
+
+function encodeHistory(history: BucketHistory): unknown[] {
+  const { rule, hashHi, hashLo, index, atMs, busyMs, pauses } = history
+  return [rule, hashHi, hashLo, index, atMs, busyMs, pauses]
+}
+
+function decodeHistory(item: FrameReader): BucketHistory {
+  return {
+    rule: item.string(KEY_RULE_BYTES_MAX),
+    hashHi: item.uint32(),
+    hashLo: item.uint32(),
+    index: item.uint32(),
+    atMs: item.uint(),
+    busyMs: item.uint(),
+    pauses: item.uints(FRAME_PAUSE_NUMBERS_MAX),
   }
 }
 

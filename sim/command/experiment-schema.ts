@@ -101,6 +101,7 @@ const limits = list('a list of limits', limit, 1)
 const overshoot = Type.Object(
   {
     tokens: Optional(positive),
+    isPerNode: Optional(flag),
     percent: Optional(
       Type.Number({ title: 'a percent up to 100', exclusiveMinimum: 0, maximum: 100 }),
     ),
@@ -124,6 +125,7 @@ const rule = mapping('a rule with name and limits', {
   regions: Optional(words('lease', 'each')),
   local: Optional(flag),
   overshoot: Optional(overshoot),
+  hasNoHeaders: Optional(flag),
   tierLimits: Optional(list('a list of lists of limits', limits)),
   isInternal: Optional(flag),
 } satisfies FieldSchemas<Omit<Rule, 'isIdle' | 'isMissing' | 'hasUnknownLimits' | 'hasPlans'>>)

@@ -192,7 +192,7 @@ export class Driver implements LimiterBackend {
   /** Call it when the cluster has merged a backup: keys may have further use in former counters. */
   onCountsRestored(): void {
     this.#carriedUse.forgetAll()
-    this.core.overshoot.owner.discardList()
+    this.core.overshoot.lister.discardList()
   }
 
   /** The time by which the node decides, in milliseconds since 1970. */

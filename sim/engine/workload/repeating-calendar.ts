@@ -76,6 +76,7 @@ export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false)
       individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),
       overshoot: rule.overshoot,
       tierLimits: rule.tierLimits?.map((limits) => limits.map(restoreLimit)),
+      hasNoHeaders: rule.hasNoHeaders,
       hasPlans: rule.hasPlans,
       isIdle: rule.isIdle,
       isMissing: rule.isMissing,

@@ -13,6 +13,7 @@ import type { TableRow } from './changes/use-elsewhere.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
 import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
+import { levelSourceOf } from './overshoot/key-level.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
 import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -43,6 +44,8 @@ import { RuleTables } from './tables/rule-tables.ts'
 import { ruleOfSharedTable } from './tables/shared-table.ts'
 
 export interface LimiterOptions extends RuleStateOptions {
+  /** Whether each node has the counts of all keys. Default: no. */
+  readonly hasAllCounts?: () => boolean
   /** Counts that are further ahead of this node's clock are rejected. */
   readonly aheadMsMax: number
   /** Maximum number of numbers, actors and rules in one counts message. */
@@ -367,14 +370,16 @@ export class Limiter {
   /**
    * Counts of these keys in the current and the previous slice: this node's own, or those of all
    * nodes except the receiver. At most one message. With `overshoot`, own counts are left out: few checks of
-   * such a key reach its owner, so only its replicas can keep up with them.
+   * such a key reach its owner, so only its replicas can keep up with them. A receiver that answers by its
+   * counts does get them.
    */
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
     const slots = this.slots?.table.keyCount ? this.slots : undefined
+    const hasAllCounts = this.#options.hasAllCounts?.() === true
     for (const key of keys) {
       const state = this.rule(key.rule)
-      const isSkipped = by.type === 'self' && state?.overshoot !== 0
+      const isSkipped = by.type === 'self' && state?.hasOvershoot && levelSourceOf(state, hasAllCounts) !== 'counts'
       if (state !== undefined && !isSkipped) writer.addRecentRows(state.store, key, by)
       if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
       writer.addRecentRows(slots, key, by)

@@ -54,8 +54,13 @@ export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
  */
 export type PartitionWeights = 'nodes' | 'demand'
 
-/** How many tokens a key may get above its limits: a number, or a percentage of its smallest burst. */
-export type Overshoot = { readonly tokens: number } | { readonly percent: number }
+/**
+ * How many tokens a key may get above its limits: a number, or a percentage of its smallest burst. With
+ * `isPerNode`, each node other than the owner may admit that number.
+ */
+export type Overshoot =
+  | { readonly tokens: number; readonly isPerNode?: true }
+  | { readonly percent: number }
 
 /**
  * A named group of limits. A check of the rule is allowed if all limits allow it, and then takes
@@ -85,6 +90,8 @@ export interface Rule {
   readonly local?: boolean
   /** Lets the asked node admit at once while a key is far from its limits. Default: the owner decides. */
   readonly overshoot?: Overshoot
+  /** Only with `overshoot`: customers do not see the numbers of an answer, so they may be estimates. */
+  readonly hasNoHeaders?: true
   /** Only with `overshoot`: those of the `individualLimits` that belong to tiers. */
   readonly tierLimits?: readonly (readonly LimitPolicy[])[]
   /**

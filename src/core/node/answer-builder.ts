@@ -13,6 +13,8 @@ import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { DEFAULT_ON_PARTITION, type LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { type LimitShare, limitShare } from './limit-share.ts'
+import { overshootAmong } from '../limiter/overshoot/overshoot-limits.ts'
+import { otherNodes } from './overshoot/caps.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
 
 type AnswerConsistency = Pick<Answer, 'decidedBy' | 'consistency' | 'overshootBound' | 'weight'>
@@ -145,10 +147,11 @@ export class AnswerBuilder {
   }
 
   /** Even the owner does not know what its peers have just admitted. A node without peers does. */
-  #withOvershoot(known: AnswerConsistency, { overshoot }: RuleState): AnswerConsistency {
-    if (overshoot === 0) return known
+  #withOvershoot(known: AnswerConsistency, state: RuleState): AnswerConsistency {
+    if (!state.hasOvershoot) return known
     const isExact = known.consistency === 'exact'
     if (isExact && this.#replica.membership.linkCount === 0) return known
+    const overshoot = overshootAmong(state.overshootLimits, otherNodes(this.#replica.membership))
     return {
       decidedBy: known.decidedBy,
       consistency: isExact ? 'bounded' : known.consistency,

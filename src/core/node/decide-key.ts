@@ -26,18 +26,18 @@ export function decideKey(
   nowMs: number,
 ): Decision {
   const { action, cost, account } = check
-  const overshoot = state.overshoot > 0 ? node.overshoot.owner : undefined
-  overshoot?.formerLimits.record(state, key)
+  const overshoot = state.hasOvershoot ? node.overshoot : undefined
+  overshoot?.lister.formerLimits.record(state, key)
   const unchanged = account && openAccount(state, key, check, account, nowMs)
   if (unchanged !== undefined) return unchanged
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
-  overshoot?.beforeDecision(state, key, action, cost, nowMs)
+  overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
   const decision =
     action === 'check'
       ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
-  overshoot?.afterDecision(state, key, cost, nowMs)
+  overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
   return decision
 }

@@ -126,6 +126,7 @@ export class Node {
         rulesMax: MESSAGE_RULES_MAX,
         levelNumbersMax: LEVEL_NUMBERS_MAX,
         isMember: (actor) => this.#replica.membership.isRunning(actor),
+        hasAllCounts: () => !this.#replica.membership.mode.isPartial,
         onCredit: (rule, hi, lo, atMs) => {
           this.#remoteDecisions.removeRefusal(rule, hi, lo, atMs)
           this.allotments.onCredit({ hi, lo })
@@ -146,7 +147,7 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
-    this.overshoot = new Overshoot(this)
+    this.overshoot = new Overshoot(this, options.gossipIntervalMs)
     this.shutdown = new Shutdown(this.#replica, this.overshoot.sync)
     this.#compactor = new Compactor(this.#limiter, this.#replica, options.compactAfterMs)
     this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
@@ -293,9 +294,9 @@ export class Node {
       const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
       if (cached !== undefined)
         return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
-      const atOnce = needsOwner ? undefined : this.overshoot.admit(check)
-      if (atOnce !== undefined) return this.#buildAnswer(check, atOnce, 'at_once', nowMs)
     }
+    const atOnce = state.hasOvershoot ? this.overshoot.admit(check, needsOwner) : undefined
+    if (atOnce !== undefined) return this.#buildAnswer(check, atOnce, 'at_once', nowMs)
     return this.#forwardOrFallBack(check)
   }
 
@@ -448,7 +449,7 @@ export class Node {
       const { id } = outcome
       const pending = this.#pendingChecks.take(id)
       if (pending === undefined) continue
-      this.overshoot.onAnswer(pending, outcome.decidedByNode)
+      this.overshoot.onAnswer(pending, outcome.decidedByNode, nowMs)
       const answer = this.#completeCheck(pending, outcome, nowMs)
       const usage =
         pending.account && usageInReply(this.#replica, pending, outcome.decision.usage, nowMs)

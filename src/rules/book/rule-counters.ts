@@ -274,7 +274,7 @@ function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
 /** The settings of who decides keys, for all its counters. */
 function decisionFields(
   rule: RuleDefinition,
-): Pick<Rule, 'leases' | 'local' | 'overshoot' | 'regions'> {
+): Pick<Rule, 'leases' | 'local' | 'overshoot' | 'hasNoHeaders' | 'regions'> {
   const { local, regions } = rule
   if (local) return { local }
   const isDivided = regions === 'lease' && !hasDenyActions(rule)
@@ -284,6 +284,7 @@ function decisionFields(
   const overshoot = overshootOf(rule)
   return {
     ...(overshoot !== undefined && { overshoot }),
+    ...(overshoot !== undefined && rule.headers === 'none' && { hasNoHeaders: true }),
     ...(leases !== undefined && { leases }),
     ...((isDivided || regions === 'each') && { regions }),
   }

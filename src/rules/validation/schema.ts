@@ -3,7 +3,7 @@ import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/resou
 import { DEFAULT_ON_PARTITION } from '../../core/limiter/policy.ts'
 import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
-import { OVERSHOOT_PERCENT_PATTERN } from '../values/overshoot.ts'
+import { OVERSHOOT_PATTERN } from '../values/overshoot.ts'
 import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './limit-schema.ts'
 
 /**
@@ -50,14 +50,14 @@ const DecidedBySchema = Type.Enum(['owner', 'local'], {
 
 const OvershootSchema = Type.Unsafe<number | string>({
   type: ['integer', 'string'],
-  title: `a whole number of tokens from 0 to ${COST_MAX}, or a share of the burst from 0% to 100%`,
+  title: `tokens for each node such as 1/node, a whole number of tokens from 0 to ${COST_MAX}, or a share of the burst from 0% to 100%`,
   description:
     'How many tokens a key may get above its limits. In return, the asked node admits at once while the key is far from them. Default: 0, the owner of the key decides.',
   minimum: 0,
   maximum: COST_MAX,
-  pattern: OVERSHOOT_PERCENT_PATTERN,
+  pattern: OVERSHOOT_PATTERN,
   default: 0,
-  examples: [11, '25%'],
+  examples: ['1/node', 11, '25%'],
 })
 
 const BillingDayTemplateSchema = Type.String({

@@ -98,6 +98,7 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
   const {
     local: _local,
     overshoot: _overshoot,
+    hasNoHeaders: _hasNoHeaders,
     tierLimits: _tierLimits,
     isMissing: _isMissing,
     regions,

@@ -10,8 +10,8 @@ interface Pause {
   units: number
 }
 
-/** Older pauses are forgotten. That can only make a late admission count for longer. */
-const PAUSES_MAX = 64
+/** Beyond this, short pauses are joined. That can only make a late admission count for longer. */
+const PAUSES_MAX = 256
 const GENERATION_MS = 20_000
 const GENERATION_KEYS_MAX = 32_768
 
@@ -25,7 +25,12 @@ export class IdleTime {
   readonly #limit: Limit
   /** The oldest comes first. */
   readonly #pauses: Pause[] = []
+  /** The time span whose pauses are known. */
+  #firstMs = Number.POSITIVE_INFINITY
   #recordedMs = 0
+  /** Late admissions fill the bucket until then. They may be too old for the counts. */
+  #busyUntilMs = 0
+  #hadDebt = false
   /** For a window that opens on its first use: when the last one has closed, if that is known. */
   closedMs: number | undefined
 
@@ -38,6 +43,17 @@ export class IdleTime {
     return own.drainPerMs === drainPerMs && own.tokenUnits === tokenUnits && own.sliceMs === sliceMs
   }
 
+  /** Whether late admissions may have left more in the bucket than its counts show. */
+  owesAt(nowMs: number): boolean {
+    return this.#hadDebt && nowMs < this.#busyUntilMs
+  }
+
+  /** Call it when a late admission or a transfer has raised the level. */
+  onRaised(level: number, nowMs: number): void {
+    this.#hadDebt = this.owesAt(nowMs) || level > this.#limit.capacityUnits
+    this.#busyUntilMs = nowMs + level / this.#limit.drainPerMs
+  }
+
   /** Call it before the level of the limit changes. */
   record(store: KeyStore, row: number, index: number, nowMs: number): void {
     const limit = store.limits[index] as Limit
@@ -48,17 +64,65 @@ export class IdleTime {
       return
     }
     // The bucket of a new key has the present time. Its counts show that it was empty before.
-    const isNew = level === 0 && countedTokens(limit, store, row, index, nowMs) === 0
-    const sinceMs = isNew ? oldestLive(limit, sliceAt(limit, nowMs)) * limit.sliceMs : levelMs
-    const { drainPerMs } = limit
-    const units = Math.min(
-      (nowMs - sinceMs) * drainPerMs - level,
-      (nowMs - this.#recordedMs) * drainPerMs,
-    )
+    if (level === 0 && countedTokens(limit, store, row, index, nowMs) === 0) this.recordUnused(nowMs)
+    else this.#addPause((nowMs - levelMs) * limit.drainPerMs - level, nowMs)
+  }
+
+  /** Like `record`, for a key without counts. */
+  recordUnused(nowMs: number): void {
+    const limit = this.#limit
+    const horizonMs = oldestLive(limit, sliceAt(limit, nowMs)) * limit.sliceMs
+    this.#addPause((nowMs - Math.max(horizonMs, this.#busyUntilMs)) * limit.drainPerMs, nowMs)
+  }
+
+  #addPause(unitsMax: number, endMs: number): void {
+    const { drainPerMs } = this.#limit
+    const units = Math.min(unitsMax, (endMs - this.#recordedMs) * drainPerMs)
     if (units <= 0) return
-    this.#recordedMs = nowMs
-    this.#pauses.push({ endMs: nowMs, units })
-    if (this.#pauses.length > PAUSES_MAX) this.#pauses.splice(0, PAUSES_MAX / 4)
+    this.#firstMs = Math.min(this.#firstMs, endMs - units / drainPerMs)
+    this.#recordedMs = endMs
+    this.#pauses.push({ endMs, units })
+  }
+
+  /** Keeps the newest pauses that have room for this many tokens. No more can be on their way. */
+  trim(tokens: number): void {
+    const pauses = this.#pauses
+    let [first, room] = [pauses.length, tokens * this.#limit.tokenUnits]
+    while (first > 0 && room > 0) room -= (pauses[--first] as Pause).units
+    if (first > 0) pauses.splice(0, first)
+    while (pauses.length > PAUSES_MAX) this.#joinShortest()
+  }
+
+  /** Moves a pause to the end of the one before it. */
+  #joinShortest(): void {
+    const pauses = this.#pauses
+    const unitsAt = (at: number) => (pauses[at] as Pause).units + (pauses[at + 1] as Pause).units
+    let best = 0
+    for (let at = 1; at < pauses.length - 1; at++) if (unitsAt(at) < unitsAt(best)) best = at
+    const [older, newer] = pauses.slice(best, best + 2) as [Pause, Pause]
+    const endMs = older.endMs + newer.units / this.#limit.drainPerMs
+    pauses.splice(best, 2, { endMs, units: unitsAt(best) })
+  }
+
+  /** For each pause: how long before `nowMs` it has ended, and its length, in milliseconds. */
+  export(nowMs: number): number[] {
+    return this.#pauses.slice(-PAUSES_MAX).flatMap(({ endMs, units }) => [
+      Math.max(0, Math.ceil(nowMs - endMs)),
+      Math.floor(units / this.#limit.drainPerMs),
+    ])
+  }
+
+  /** Takes the result of `export` at the former owner, as far as it is older than the own pauses. */
+  import(exported: readonly number[], atMs: number): void {
+    const older: Pause[] = []
+    for (let at = 0; at + 1 < exported.length; at += 2) {
+      const startMs = atMs - (exported[at] as number) - (exported[at + 1] as number)
+      const endMs = Math.min(this.#firstMs, atMs - (exported[at] as number))
+      if (endMs > startMs) older.push({ endMs, units: (endMs - startMs) * this.#limit.drainPerMs })
+    }
+    this.#pauses.unshift(...older)
+    this.#firstMs = 0
+    this.#recordedMs = Math.max(this.#recordedMs, atMs)
   }
 
   /** Drains units that were admitted at `atMs` in the pauses since then. Returns the rest. */
@@ -70,10 +134,11 @@ export class IdleTime {
       const usable = Math.min(pause.units, (pause.endMs - atMs) * this.#limit.drainPerMs)
       if (usable <= 0) continue
       // The part before the admission stays a pause, for an older report.
-      if (usable < pause.units && pauses.length < 2 * PAUSES_MAX)
+      if (usable < pause.units)
         pauses.splice(at++, 0, { endMs: atMs, units: pause.units - usable })
       pause.units = Math.max(0, usable - rest)
       rest = Math.max(0, rest - usable)
+      if (pause.units === 0) pauses.splice(at--, 1)
     }
     return rest
   }
@@ -82,30 +147,53 @@ export class IdleTime {
 /** By limit. Other windows than those that open on their first use need none. */
 export type KeyIdleTimes = readonly (IdleTime | undefined)[]
 
-/** The idle times of the keys in use. Those of a key are forgotten after one generation without use. */
+interface KeyHistory {
+  /** The name may include limits. */
+  readonly rule: string
+  readonly key: KeyHash
+  readonly times: KeyIdleTimes
+}
+
+/** The idle times of the keys in use. Those of a key are forgotten after one generation without use or debt. */
 export class IdleTimes {
-  #recent = new Map<number, KeyIdleTimes>()
-  #older = new Map<number, KeyIdleTimes>()
+  #recent = new Map<number, KeyHistory>()
+  #older = new Map<number, KeyHistory>()
   #generationMs = 0
 
-  /** Call it before the levels of a key change, which this node decides by `store`. */
-  record(store: KeyStore, row: number, key: KeyHash, nowMs: number): KeyIdleTimes {
+  /** For a key that this node decides by `store`. */
+  of(rule: string, store: KeyStore, key: KeyHash, nowMs: number): KeyIdleTimes {
     if (!store.limits.some(needsIdleTime)) return []
-    if (nowMs - this.#generationMs > GENERATION_MS || this.#recent.size >= GENERATION_KEYS_MAX) {
-      this.#older = this.#recent
-      this.#recent = new Map()
-      this.#generationMs = nowMs
-    }
+    if (nowMs - this.#generationMs > GENERATION_MS || this.#recent.size >= GENERATION_KEYS_MAX)
+      this.#beginGeneration(nowMs)
     const id = keyId(key)
-    const known = this.#recent.get(id) ?? this.#older.get(id)
+    const known = (this.#recent.get(id) ?? this.#older.get(id))?.times
     const times = store.limits.map((limit, index) => {
       if (!needsIdleTime(limit)) return undefined
-      const time = known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
-      time.record(store, row, index, nowMs)
-      return time
+      return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
     })
-    this.#recent.set(id, times)
+    this.#recent.set(id, { rule, key, times })
     return times
+  }
+
+  #beginGeneration(nowMs: number): void {
+    for (const [id, history] of this.#older) {
+      const isKept = history.times.some((time) => time?.owesAt(nowMs))
+      if (isKept && !this.#recent.has(id) && this.#recent.size < 2 * GENERATION_KEYS_MAX)
+        this.#recent.set(id, history)
+    }
+    this.#older = this.#recent
+    this.#recent = new Map()
+    this.#generationMs = nowMs
+  }
+
+  /** Removes and returns the keys at these positions. */
+  take(isMoved: (hashHi: number) => boolean): KeyHistory[] {
+    const taken = new Map<number, KeyHistory>()
+    for (const generation of [this.#older, this.#recent]) {
+      for (const [id, history] of generation)
+        if (isMoved(history.key.hi) && generation.delete(id)) taken.set(id, history)
+    }
+    return [...taken.values()]
   }
 }
 

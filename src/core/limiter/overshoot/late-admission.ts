@@ -45,10 +45,12 @@ export function bookLateAdmission(
       if (openedMs !== undefined)
         setWindow(limit, store, row, index, level + units, { openedMs, usedMs: nowMs })
     } else {
-      const raised = Math.min(level + idleTime.drain(units, admittedMs), limit.debtUnitsMax)
+      const levelMax = limit.debtUnitsMax + store.overshoot * limit.tokenUnits
+      const raised = Math.min(level + idleTime.drain(units, admittedMs), levelMax)
       const owedUnits = Math.max(0, raised - Math.max(level, limit.capacityUnits))
       count(Math.min(cost, Math.ceil(owedUnits / limit.tokenUnits)))
       store.setLevel(row, index, Math.max(level, raised), nowMs)
+      idleTime.onRaised(Math.max(level, raised), nowMs)
     }
   }
   store.dirtyKeys.onLateCount(nowMs - admittedMs)

@@ -9,7 +9,7 @@ import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
 import type { Decision } from '../decision.ts'
-import type { KeyHash, KeyHasher } from '../key-hash.ts'
+import { type KeyHash, KeyHasher } from '../key-hash.ts'
 import {
   AUTOMATIC_TOKENS_MIN,
   automaticTokensMax,
@@ -26,6 +26,7 @@ import {
   refundInLocalMode,
   supportsLocalMode,
 } from '../local-mode.ts'
+import { NO_OVERSHOOT, type OvershootLimits, overshootLimitsOf, smallestBurst } from '../overshoot/overshoot-limits.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import { SELF } from '../store/actor-table.ts'
 import { removeExpired } from '../store/expiry.ts'
@@ -83,8 +84,11 @@ export class RuleState {
   readonly hasPermits: boolean
   /** Whether other nodes may hold leases of the rule's keys. */
   readonly allowsLeases: boolean
-  /** The tokens that other nodes may admit before the owner knows it. 0 if the owner decides each check. */
-  readonly overshoot: number
+  /** False if the owner decides each check. */
+  readonly hasOvershoot: boolean
+  readonly overshootLimits: OvershootLimits
+  /** The limit with the smallest burst. An answer shows it while the key is far from its limits. */
+  readonly shownIndex: number
   /** Whether every node decides the rule's keys locally. */
   readonly isLocalMode: boolean
   /** Whether regions hold allotments of the keys (`regions: lease`). */
@@ -95,6 +99,7 @@ export class RuleState {
   tables: KeyTables | undefined
   readonly #hasher: KeyHasher
   #limitsName: string | undefined
+  #limitsId: number | undefined
 
   constructor(rule: Rule, store: KeyStore, hasher: KeyHasher) {
     const { limits } = store
@@ -110,7 +115,10 @@ export class RuleState {
     this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)
     const needsOwner = this.isShaping || this.hasPermits || rule.local || rule.regions !== undefined
-    this.overshoot = needsOwner || rule.limits.some(isShortFirstHit) ? 0 : overshootTokens(rule)
+    this.overshootLimits =
+      needsOwner || rule.limits.some(isShortFirstHit) ? NO_OVERSHOOT : overshootLimitsOf(rule)
+    this.hasOvershoot = this.overshootLimits.total > 0
+    this.shownIndex = rule.limits.findIndex(({ burst }) => burst === this.costMax)
     this.#hasher = hasher
   }
 
@@ -156,6 +164,12 @@ export class RuleState {
     if (isInternal || this.store.isShared || !canHaveSharedTables(name)) return name
     this.#limitsName ??= limitsName(name, limits)
     return this.#limitsName.length <= KEY_RULE_BYTES_MAX ? this.#limitsName : name
+  }
+
+  /** A fingerprint of the limits, which is equal on all nodes. */
+  get limitsId(): number {
+    this.#limitsId ??= NAME_HASHER.hash(limitsName('', this.rule.limits)).hi
+    return this.#limitsId
   }
 
   hash(key: string): KeyHash {
@@ -301,14 +315,4 @@ export function isShortFirstHit({ rate, algorithm }: LimitPolicy): boolean {
   return opensOnFirstHit && rate.periodMs < 60_000
 }
 
-/** At most one burst, because the counts keep only a limited debt. */
-export function overshootTokens({ overshoot, limits }: Pick<Rule, 'overshoot' | 'limits'>): number {
-  if (overshoot === undefined) return 0
-  const burst = smallestBurst(limits)
-  const tokens = 'tokens' in overshoot ? overshoot.tokens : (burst * overshoot.percent) / 100
-  return Math.min(burst, Math.floor(tokens))
-}
-
-function smallestBurst(limits: Rule['limits']): number {
-  return Math.min(...limits.map(({ burst }) => burst))
-}
+const NAME_HASHER = new KeyHasher({ hi: 0, lo: 0 })

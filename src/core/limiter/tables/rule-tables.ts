@@ -3,6 +3,8 @@ import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import { findCalendar, findCalendarPolicy } from '../algorithms/calendars.ts'
+import { isHistory } from '../algorithms/history.ts'
+import { overshootAmong } from '../overshoot/overshoot-limits.ts'
 import { CopiedTables } from '../changes/copied-tables.ts'
 import { haveEqualSlices } from '../changes/inherited-counts.ts'
 import {
@@ -394,6 +396,14 @@ export class RuleTables implements KeyTables {
     return undefined
   }
 
+  /** The state with the limits by which this node decides the key at present. */
+  stateOf(key: KeyHash): RuleState | undefined {
+    const limits = this.storeOf(key)?.limits.filter((limit) => !isHistory(limit))
+    if (limits === undefined) return undefined
+    const policies = policiesOf(limits)
+    return this.#stateNamed(limitsName(this.own.rule.name, policies), policies)
+  }
+
   otherRows(store: KeyStore, key: KeyHash): readonly TableRow[] {
     return otherRows(this.#stores, store, key)
   }
@@ -457,7 +467,7 @@ export class RuleTables implements KeyTables {
   #stateWith(rule: Rule, store: KeyStore): RuleState {
     const { everywhere, inRegion } = this.#hashers
     const state = new RuleState(rule, store, rule.regions === 'each' ? inRegion : everywhere)
-    store.overshoot = state.overshoot
+    store.overshoot = overshootAmong(state.overshootLimits, 1)
     return state
   }
 

@@ -1,5 +1,4 @@
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
-import { policiesOf } from '../../limiter/limit.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import { isNearByCounts } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
@@ -25,19 +24,18 @@ export class FormerLimits {
   /** Call it before the key gets the limits of `next`. Returns its table, unless `next` decides it already. */
   record(next: RuleState, key: KeyHash): KeyStore | undefined {
     const store = next.isDeciding(key) ? undefined : next.tables?.storeOf(key)
-    if (store !== undefined) this.#add(next, store, key)
+    if (store !== undefined) this.#add(next, key)
     return store
   }
 
-  #add(next: RuleState, store: KeyStore, key: KeyHash): void {
-    const tables = this.#limiter.tablesOf(next.rule.name)
-    const name = tables?.state(policiesOf(store.limits))?.rule.name
+  #add(next: RuleState, key: KeyHash): void {
+    const name = this.#limiter.tablesOf(next.rule.name)?.stateOf(key)?.rule.name
     if (name === undefined) return
     const others = this.#names.get(keyId(key))?.filter((other) => other !== name) ?? []
     this.#names.set(keyId(key), [name, ...others].slice(0, LIMITS_PER_KEY_MAX + 1))
   }
 
-  /** Whether a new epoch has to begin. */
+  /** Whether the owner has to begin a new list. */
   get isFull(): boolean {
     return this.#names.size > KEYS_MAX
   }
@@ -51,7 +49,7 @@ export class FormerLimits {
     return names !== undefined && (names.length > LIMITS_PER_KEY_MAX || names.some(isNearBy))
   }
 
-  /** Peers forget the limits of single keys when an epoch ends. */
+  /** Peers forget the limits of single keys when they get a new list. */
   clear(): void {
     this.#names.clear()
   }

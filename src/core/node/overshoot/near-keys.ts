@@ -1,11 +1,28 @@
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
-import { mayBeNear } from '../../limiter/overshoot/nearness.ts'
+import type { KeyLevel } from '../../limiter/overshoot/key-level.ts'
 import { HEAD } from '../../limiter/store/key-table.ts'
 
-interface NearKey {
+/** The level of a busy key, under the limits with this fingerprint. */
+export interface ListedLevel extends KeyLevel {
+  readonly limitsId: number
+}
+
+/** What a list says about a key. Peers forward a near key, and admit a busy one by its level. */
+export type Listing = 'near' | ListedLevel
+
+export interface KeyOfRule {
   readonly key: KeyHash
+  /** The name may include limits. */
   readonly rule: string
+}
+
+interface ListedKey extends KeyOfRule {
+  readonly listing: Listing
+  /** Only a decision shows whether the key is still near, so reviews skip it. */
+  isPinned: boolean
+  /** The key stays near until this time, whatever its level is. */
+  keptUntilMs: number
 }
 
 /** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
@@ -15,21 +32,20 @@ const REVIEWED_KEYS_PER_TICK = 32
 export interface NearKeysOptions {
   readonly limiter: Limiter
   readonly isOwned: (hashHi: number) => boolean
-  /** Called when a key enters or leaves the list. */
+  /** What the list has to say about a key now. Undefined: nothing. */
+  readonly listingOf: (key: KeyOfRule, nowMs: number) => Listing | undefined
   readonly onChange: (id: number) => void
-  readonly keysMax: number
+  readonly keysMax: () => number
 }
 
 /**
- * The keys of this owner that are near a limit. The list may have too many keys, which only costs
- * forwards. But it must lack none, so it begins with a scan of all counts.
+ * The keys of this owner that are near a limit, or busy. The list may have too many keys, which only costs
+ * forwards. But it must lack none, so the owner scans all counts when it gets keys.
  */
 export class NearKeys {
   readonly #options: NearKeysOptions
-  readonly #keys = new Map<number, NearKey>()
-  /** Listed keys whose level does not show whether they are near. Reviews skip them. */
-  readonly #pinned = new Set<number>()
-  #scan: Iterator<NearKey | undefined> | undefined
+  readonly #keys = new Map<number, ListedKey>()
+  #scan: Iterator<KeyOfRule | undefined> | undefined
   #review = this.#keys.values()
   /** Each new key adds two reviews, so the list shrinks as fast as it can grow. */
   #dueReviews = 0
@@ -38,44 +54,58 @@ export class NearKeys {
 
   constructor(options: NearKeysOptions) {
     this.#options = options
-    this.#scan = ownedKeys(options)
   }
 
-  get isComplete(): boolean {
-    return this.#scan === undefined && this.overflowMs === undefined
+  get isScanning(): boolean {
+    return this.#scan !== undefined
   }
 
-  has(id: number): boolean {
-    return this.#keys.has(id)
+  scan(): void {
+    this.#scan = ownedKeys(this.#options)
+  }
+
+  get(id: number): Listing | undefined {
+    return this.#keys.get(id)?.listing
   }
 
   ids(): Iterable<number> {
     return this.#keys.keys()
   }
 
-  /** Lists the key until `remove` is called, or until it has got its tokens back. */
-  add(key: KeyHash, rule: string, nowMs: number): void {
+  /** Has no effect on a key that is pinned or kept. */
+  set({ key, rule }: KeyOfRule, listing: Listing | undefined, nowMs: number): void {
     const id = keyId(key)
-    if (this.#keys.has(id)) return
-    if (this.#keys.size >= this.#options.keysMax) {
+    const known = this.#keys.get(id)
+    if (known?.listing === listing || (known && (known.isPinned || nowMs < known.keptUntilMs))) return
+    if (known === undefined && this.#keys.size >= this.#options.keysMax()) {
       this.overflowMs ??= nowMs
       return
     }
-    this.#keys.set(id, { key, rule })
-    this.#dueReviews += 2
+    if (listing === undefined) this.#keys.delete(id)
+    else this.#keys.set(id, { key, rule, listing, isPinned: false, keptUntilMs: 0 })
+    if (known === undefined) this.#dueReviews += 2
     this.#options.onChange(id)
   }
 
-  /** Lists the key until `remove` is called, whatever its level is. */
-  pin(key: KeyHash, rule: string, nowMs: number): void {
-    this.add(key, rule, nowMs)
-    if (this.has(keyId(key))) this.#pinned.add(keyId(key))
+  /** For a near key. */
+  setPinned(key: KeyHash, isPinned: boolean): void {
+    const listed = this.#keys.get(keyId(key))
+    if (listed?.listing === 'near') listed.isPinned = isPinned
   }
 
-  remove(key: KeyHash): void {
-    const id = keyId(key)
-    this.#pinned.delete(id)
-    if (this.#keys.delete(id)) this.#options.onChange(id)
+  /** For a near key. */
+  keepUntil(key: KeyHash, untilMs: number): void {
+    const listed = this.#keys.get(keyId(key))
+    if (listed?.listing === 'near') listed.keptUntilMs = untilMs
+  }
+
+  /** Call it when no peer takes this node for the owner of its former keys any more. */
+  dropFormerKeys(): void {
+    for (const [id, { key }] of this.#keys) {
+      if (this.#options.isOwned(key.hi)) continue
+      this.#keys.delete(id)
+      this.#options.onChange(id)
+    }
   }
 
   tick(nowMs: number): void {
@@ -83,11 +113,11 @@ export class NearKeys {
     for (let rows = 0; rows < SCAN_ROWS_PER_TICK && this.#scan !== undefined; rows++) {
       const { done, value } = this.#scan.next()
       if (done) this.#scan = undefined
-      else if (value && this.#mayBeNear(value, nowMs)) this.add(value.key, value.rule, nowMs)
+      else if (value) this.set(value, this.#options.listingOf(value, nowMs), nowMs)
     }
   }
 
-  /** Removes keys that have got their tokens back without a further check. */
+  /** Updates keys that have got tokens back without a further check. */
   #reviewSome(nowMs: number): void {
     const most = Math.min(SCAN_ROWS_PER_TICK, REVIEWED_KEYS_PER_TICK + this.#dueReviews)
     this.#dueReviews = 0
@@ -97,19 +127,14 @@ export class NearKeys {
         this.#review = this.#keys.values()
         return
       }
-      if (!this.#mayBeNear(value, nowMs)) this.remove(value.key)
+      if (!value.isPinned && nowMs >= value.keptUntilMs && this.#options.isOwned(value.key.hi))
+        this.set(value, this.#options.listingOf(value, nowMs), nowMs)
     }
-  }
-
-  #mayBeNear({ key, rule }: NearKey, nowMs: number): boolean {
-    if (this.#pinned.has(keyId(key))) return true
-    const tables = this.#options.limiter.tablesOf(rule)
-    return tables !== undefined && mayBeNear(tables, key, nowMs)
   }
 }
 
 /** Yields once for each row of the rules with `overshoot`: its key if this node owns it. */
-function* ownedKeys({ limiter, isOwned }: NearKeysOptions): Iterator<NearKey | undefined> {
+function* ownedKeys({ limiter, isOwned }: NearKeysOptions): Iterator<KeyOfRule | undefined> {
   for (const { rule } of limiter.rules) {
     if (rule.overshoot === undefined) continue
     for (const { table } of limiter.tablesOf(rule.name)?.stores ?? []) {

@@ -1,27 +1,51 @@
 import type { Message } from '../../../../cluster/message.ts'
 import type {
+  BucketHistory,
+  BusyKey,
+  ListExtent,
+  NearRumour,
   OvershootStage,
   OvershootSyncMessage,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import {
+  FRAME_BUSY_KEYS_MAX,
+  FRAME_HISTORIES_MAX,
   FRAME_NEAR_KEYS_MAX,
+  FRAME_PAUSE_NUMBERS_MAX,
   FRAME_REPORTS_MAX,
   NEAR_KEYS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import { keyId } from '../../limiter/key-hash.ts'
-import type { NearKeys } from './near-keys.ts'
+import type { Epochs } from './epochs.ts'
+import type { Listing, NearKeys } from './near-keys.ts'
 import { ReportReceiver, ReportSender } from './report-channel.ts'
 
 /** What this node says about itself to all peers. */
-export type OwnState = Pick<OvershootSyncMessage, 'incarnation' | 'terms' | 'epoch' | 'stage'>
+export type OwnState = Pick<
+  OvershootSyncMessage,
+  'incarnation' | 'terms' | 'epoch' | 'stage' | 'extent'
+>
+
+/** Epochs are numbered from 1. */
+const NO_EPOCH = 0
+/** Further histories for one peer are dropped. Late reports of their keys then count for longer. */
+const QUEUED_HISTORIES_MAX = 512
 
 /** The exchange of `OvershootSyncMessage` with one process of a peer. */
 export class OvershootPeer {
   readonly incarnation: number
   readonly outgoing: ReportSender
   readonly incoming = new ReportReceiver()
-  /** The peer's keys that are near a limit. */
-  readonly nearKeys = new Set<number>()
+  /** The copy of the peer's list, by `keyId`. A new list is a new object. */
+  listings = new Map<number, Listing>()
+  /** When the peer last had the chance to update the copy. */
+  heardMs = 0
+  /** The copy is complete for the keys that the peer has owned since this epoch of this node. */
+  listEpoch = NO_EPOCH
+  /** The last epoch of this node in which the peer has found all members settled. */
+  agreedEpoch = NO_EPOCH
+  #epochMin = NO_EPOCH
+  readonly #histories: BucketHistory[] = []
   /** The last messages on the present link. */
   #received: OvershootSyncMessage | undefined
   #sent: OvershootSyncMessage | undefined
@@ -53,17 +77,55 @@ export class OvershootPeer {
     return last?.terms === terms && last.receiverEpoch === epoch ? last.stage : undefined
   }
 
-  onMessage(message: OvershootSyncMessage): void {
-    if (message.isNewList) this.nearKeys.clear()
-    for (const id of message.farKeys) this.nearKeys.delete(id)
+  get extent(): ListExtent {
+    return this.#received?.extent ?? 'none'
+  }
+
+  get tellsLevels(): boolean {
+    return this.#received?.busyKeys !== undefined
+  }
+
+  /** `sentMs` is by this node's clock. */
+  onMessage(message: OvershootSyncMessage, sentMs: number): void {
+    if (message.isNewList) this.#forgetList()
+    for (const id of message.farKeys) this.listings.delete(id)
     // A correct peer has at most half as many.
-    for (const id of message.nearKeys) if (this.nearKeys.size < NEAR_KEYS_MAX) this.nearKeys.add(id)
+    if (this.listings.size < NEAR_KEYS_MAX) {
+      for (const id of message.nearKeys) this.listings.set(id, 'near')
+      for (const { id, limitsId, used, freeInMs } of message.busyKeys ?? [])
+        this.listings.set(id, { limitsId, used, freeAtMs: sentMs + freeInMs })
+    }
+    this.heardMs = sentMs
     this.#received = message
     this.#hasJustReported = message.reports.length > 0
   }
 
+  /** Call it after each message, and when an epoch begins: the peer may have seen that change first. */
+  renewPermission(own: OwnState, epochs: Epochs): void {
+    const last = this.#received
+    if (last?.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
+    if (epochs.hadTermsSince(last.receiverEpoch, last.terms)) this.listEpoch = last.receiverEpoch
+    if (this.stageUnder(own) === 'permitting') this.agreedEpoch = own.epoch
+  }
+
+  /** Other nodes own the peer's keys from this epoch on. If it returns, its list may lack what they admit. */
+  onLeftRing(epoch: number): void {
+    this.listEpoch = this.agreedEpoch = NO_EPOCH
+    this.#epochMin = epoch
+  }
+
+  #forgetList(): void {
+    this.listings = new Map()
+    this.listEpoch = this.agreedEpoch = NO_EPOCH
+  }
+
+  addHistory(history: BucketHistory): void {
+    if (this.#histories.length < QUEUED_HISTORIES_MAX) this.#histories.push(history)
+  }
+
   /** Call it after the node has handled the message. */
-  onOtherMessage(message: Message): void {
+  onOtherMessage(message: Message, nowMs: number): void {
+    if (message.type === 'heartbeat') this.heardMs = nowMs
     if (message.type === 'forward') {
       this.#isHeldUp ||=
         this.#hasJustReported ||
@@ -79,36 +141,36 @@ export class OvershootPeer {
     return this.#isHeldUp || this.outgoing.size >= FRAME_REPORTS_MAX || this.#hasNewState(own)
   }
 
-  /** An own key has entered or left the list. Two changes cancel each other. */
-  onKeyChanged(list: NearKeys | undefined, id: number): void {
-    if (list === this.#copiedList && !this.#changedKeys.delete(id)) this.#changedKeys.add(id)
+  /** What the own list says about a key has changed. */
+  onKeyChanged(list: NearKeys, id: number): void {
+    if (list !== this.#copiedList) return
+    this.#changedKeys.add(id)
+    // A peer that gets no messages gets a new list later.
+    if (this.#changedKeys.size > NEAR_KEYS_MAX) this.#copiedList = undefined
   }
 
   onLinkDown(): void {
     this.outgoing.onLinkDown()
-    this.nearKeys.clear()
+    this.#forgetList()
+    this.#histories.length = 0
     this.#received = this.#sent = this.#copiedList = undefined
     this.#changedKeys.clear()
   }
 
-  /** Undefined if the peer knows everything. `list`: present while this node is `permitting`. */
+  /** Undefined if the peer knows everything. Without a `list`, its copy becomes empty. */
   nextMessage(
     own: OwnState,
     list: NearKeys | undefined,
+    rumours: readonly NearRumour[],
     nowMs: number,
   ): OvershootSyncMessage | undefined {
     this.#isHeldUp = false
     const isNewList = list !== this.#copiedList
     if (isNewList) this.#changedKeys = new Set(list?.ids())
-    else if (!this.#hasNews(own)) return undefined
+    else if (rumours.length === 0 && !this.#hasNews(own)) return undefined
     this.#copiedList = list
-    const [nearKeys, farKeys]: [number[], number[]] = [[], []]
-    for (const id of this.#changedKeys) {
-      if (nearKeys.length + farKeys.length === FRAME_NEAR_KEYS_MAX) break
-      this.#changedKeys.delete(id)
-      if (list?.has(id)) nearKeys.push(id)
-      else farKeys.push(id)
-    }
+    const { nearKeys, farKeys, busyKeys } = this.#takeChanges(nowMs)
+    const isPartial = this.#changedKeys.size > 0
     this.#sent = {
       type: 'overshoot-sync',
       sentMs: nowMs,
@@ -117,7 +179,7 @@ export class OvershootPeer {
       terms: own.terms,
       epoch: own.epoch,
       receiverEpoch: this.epoch,
-      stage: this.#changedKeys.size > 0 ? 'settled' : own.stage,
+      stage: isPartial && own.stage === 'permitting' ? 'settled' : own.stage,
       reports: this.outgoing.next(nowMs),
       completedId: this.outgoing.completedId,
       acknowledgedId: this.incoming.acknowledgedId,
@@ -125,21 +187,51 @@ export class OvershootPeer {
       isNewList,
       nearKeys,
       farKeys,
+      extent: isPartial ? 'none' : own.extent,
+      busyKeys,
+      rumours,
+      histories: this.#takeHistories(),
     }
     return this.#sent
+  }
+
+  #takeChanges(nowMs: number): Pick<OvershootSyncMessage, 'nearKeys' | 'farKeys' | 'busyKeys'> {
+    const [nearKeys, farKeys, busyKeys]: [number[], number[], BusyKey[]] = [[], [], []]
+    for (const id of this.#changedKeys) {
+      const isFull = nearKeys.length + farKeys.length === FRAME_NEAR_KEYS_MAX
+      if (isFull || busyKeys.length === FRAME_BUSY_KEYS_MAX) break
+      this.#changedKeys.delete(id)
+      const listing = this.#copiedList?.get(id)
+      if (listing === 'near') nearKeys.push(id)
+      else farKeys.push(id)
+      if (typeof listing !== 'object') continue
+      const { limitsId, used, freeAtMs } = listing
+      busyKeys.push({ id, limitsId, used, freeInMs: Math.max(0, freeAtMs - nowMs) })
+    }
+    return { nearKeys, farKeys, busyKeys }
+  }
+
+  #takeHistories(): readonly BucketHistory[] {
+    let [count, numbers] = [0, 0]
+    for (const { pauses } of this.#histories) {
+      numbers += pauses.length
+      if (count === FRAME_HISTORIES_MAX || numbers > FRAME_PAUSE_NUMBERS_MAX) break
+      count += 1
+    }
+    return this.#histories.splice(0, count)
   }
 
   #hasNews(own: OwnState): boolean {
     return (
       this.outgoing.hasNews ||
-      this.#changedKeys.size > 0 ||
+      this.#changedKeys.size + this.#histories.length > 0 ||
       this.#sent?.acknowledgedId !== this.incoming.acknowledgedId ||
       this.#hasNewState(own)
     )
   }
 
-  #hasNewState({ epoch, stage }: OwnState): boolean {
+  #hasNewState({ epoch, stage, extent }: OwnState): boolean {
     const last = this.#sent
-    return last?.receiverEpoch !== this.epoch || last.epoch !== epoch || last.stage !== stage
+    return last?.receiverEpoch !== this.epoch || last.epoch !== epoch || last.stage !== stage || last.extent !== extent
   }
 }

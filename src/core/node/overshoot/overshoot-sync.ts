@@ -5,11 +5,16 @@ import type {
   OvershootSyncMessage,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
-import { PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { LinkChange } from '../../../../cluster/transport.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { keyId } from '../../limiter/key-hash.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
+import { otherNodes } from './caps.ts'
+import { Epochs } from './epochs.ts'
+import { HeldTokens } from './held-tokens.ts'
+import type { KeyLister } from './key-lister.ts'
+import { NO_RUMOURS } from './near-rumours.ts'
+import { ownsKey } from './overshoot-dependencies.ts'
 import type { OvershootOwner } from './overshoot-owner.ts'
 import { OvershootPeer, type OwnState } from './overshoot-peer.ts'
 import type { HeldAdmission } from './report-channel.ts'
@@ -18,41 +23,42 @@ import type { HeldAdmission } from './report-channel.ts'
 const MESSAGES_PER_CARRIER_MAX = 32
 
 /**
- * Brings each admission of this node to the owner of its key, and agrees with the peers when they may
- * admit at once.
+ * Brings each admission of this node to the owner of its key, and exchanges the lists of near keys.
  *
- * The caps follow from the members and the rules. Nodes learn of a change at different times, and old caps
- * together with new ones could exceed the overshoot. So each change begins an epoch, in which a node
- * passes the `OVERSHOOT_STAGES` again. Meanwhile owners decide.
+ * Each change of the members or the rules begins an epoch. Keys that keep their owner go on as before. A node
+ * that has got keys scans them, and then says that its list covers them, too. All nodes also pass the
+ * `OVERSHOOT_STAGES` again, but only a new division of a total waits for that: see `capOf`.
  */
 export class OvershootSync {
+  readonly epochs = new Epochs()
+  readonly held = new HeldTokens()
   readonly #replica: Replica
   readonly #owner: OvershootOwner
+  readonly #lister: KeyLister
   readonly #peers = new Map<NodeId, OvershootPeer>()
-  /** By `keyId`: the tokens that no owner has acknowledged. */
-  readonly #heldTokens = new Map<number, number>()
   /** Admissions that wait for the next owner of their key. */
   #unrouted: HeldAdmission[] = []
   /** A returned report waits for a tick or a change. Otherwise two nodes could pass it back and forth without a pause. */
   #isRoutingDue = false
-  /** Peers that are leaving, and so get their answer without a carrier. */
+  /** Peers whose next message waits for no carrier. */
   readonly #hurriedPeers = new Set<NodeId>()
   #own: OwnState
   #isSettled = false
+  /** Whether all members have been settled in this epoch. */
+  #isAgreed = false
   #lastReportId = 0
-  #peerEpochs = 0
   /** Fingerprint of the rules with `overshoot`. Undefined if there are none. */
   rules: number | undefined
 
-  constructor(replica: Replica, owner: OvershootOwner) {
+  constructor(replica: Replica, owner: OvershootOwner, lister: KeyLister) {
     this.#replica = replica
     this.#owner = owner
+    this.#lister = lister
+    lister.onChange = (id) => {
+      for (const peer of this.#peers.values()) peer.onKeyChanged(lister.nearKeys, id)
+    }
     const { incarnation } = replica.membership.self
-    this.#own = { incarnation, terms: -1, epoch: 0, stage: 'reporting' }
-  }
-
-  get epoch(): number {
-    return this.#own.epoch
+    this.#own = { incarnation, terms: -1, epoch: 0, stage: 'reporting', extent: 'none' }
   }
 
   /** Whether all admissions are acknowledged, except by peers that can no longer do that. */
@@ -60,34 +66,14 @@ export class OvershootSync {
     return this.#awaitedAdmissions().length === 0
   }
 
-  /** Whether the owner lets this node admit the key at once. */
-  isPermitted(owner: NodeId, id: number): boolean {
-    const peer = this.#peers.get(owner)
-    if (peer?.stageUnder(this.#own) !== 'permitting') return false
-    return !peer.nearKeys.has(id) && peer.outgoing.size < PEER_REPORTS_MAX
+  peer(id: NodeId): OvershootPeer | undefined {
+    return this.#peers.get(id)
   }
 
-  /** Grows with each epoch of this node or of an owner. */
-  get changes(): number {
-    return this.epoch + this.#peerEpochs
-  }
-
-  heldTokens(id: number): number {
-    return this.#heldTokens.get(id) ?? 0
-  }
-
-  /** This node has admitted a check for which `isPermitted` was true. */
+  /** This node has admitted a check at once. */
   hold(owner: NodeId, admission: HeldAdmission): void {
-    const id = keyId(admission.key)
-    this.#heldTokens.set(id, this.heldTokens(id) + admission.cost)
+    this.held.add(admission)
     this.#peers.get(owner)?.outgoing.add(admission)
-  }
-
-  #release({ key, cost }: HeldAdmission): void {
-    const id = keyId(key)
-    const tokens = this.heldTokens(id) - cost
-    if (tokens > 0) this.#heldTokens.set(id, tokens)
-    else this.#heldTokens.delete(id)
   }
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
@@ -97,24 +83,29 @@ export class OvershootSync {
     if (message.type === 'link-down' || message.type === 'link-up') {
       peer.onLinkDown()
       this.#takeBackUnsent(peer)
-    } else if (message.type !== 'connection-refused') peer.onOtherMessage(message)
+    } else if (message.type !== 'connection-refused') peer.onOtherMessage(message, nowMs)
   }
 
   #onMessage(from: NodeId, message: OvershootSyncMessage, nowMs: number): void {
     if (message.receiverIncarnation !== this.#own.incarnation) return
     const peer = this.#peerOf(from, message.incarnation)
     if (peer?.incarnation !== message.incarnation) return
-    if (message.epoch !== peer.epoch) this.#peerEpochs += 1
-    peer.onMessage(message)
+    const sentMs = nowMs - this.#replica.clockOffsets.recordFrame(from, message.sentMs, nowMs)
+    this.followChanges(nowMs)
+    peer.onMessage(message, sentMs)
+    peer.renewPermission(this.#own, this.epochs)
     peer.outgoing.complete(message, (admission, isBooked) => {
-      if (isBooked) this.#release(admission)
+      if (isBooked) this.held.release(admission)
       else this.#unrouted.push(admission)
     })
     if (peer.hasLeft) {
       this.#takeBackUnsent(peer)
       this.#hurriedPeers.add(from)
     }
-    const sentMs = nowMs - this.#replica.clockOffsets.recordFrame(from, message.sentMs, nowMs)
+    for (const id of message.nearKeys) this.#reportSoon(id)
+    for (const { id, ageMs } of message.rumours)
+      if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reportSoon(id)
+    this.#onHistories(from, message, sentMs, nowMs)
     peer.incoming.receive(message, ({ rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay }) => {
       if (!this.#owner.decides(hi, nowMs) || !this.#owner.knowsLimits(rule)) return false
       const admittedMs = Math.max(0, sentMs - ageMs)
@@ -123,20 +114,60 @@ export class OvershootSync {
     })
   }
 
+  /** The key is near its limit. Its owner needs all reports to name the right waiting time. */
+  #reportSoon(id: number): void {
+    const held = this.held.of(id)
+    const owner = held && this.#replica.membership.placement.owner(held.hashHi)
+    if (owner !== undefined) this.#hurriedPeers.add(owner)
+  }
+
+  #onHistories(from: NodeId, message: OvershootSyncMessage, sentMs: number, nowMs: number): void {
+    const { placement, self } = this.#replica.membership
+    for (const history of message.histories)
+      this.#owner.importHistory(history, sentMs - (message.sentMs - history.atMs), nowMs)
+    // A sender that leaves still owns its keys here. Any other owner is one that it has not known yet.
+    const owners = message.histories.map(({ hashHi }) => placement.owner(hashHi))
+    if (owners.some((id) => id !== from && id !== self.id)) this.#passOnHistories(nowMs, from)
+  }
+
+  #passOnHistories(nowMs: number, except?: NodeId): void {
+    const { placement, self } = this.#replica.membership
+    const nextOwner = (hashHi: number) => {
+      const owner = placement.owner(hashHi)
+      return owner === self.id || owner === except ? undefined : owner
+    }
+    for (const { to, history } of this.#owner.takeHistories(nextOwner, nowMs)) {
+      this.#peerOf(to)?.addHistory(history)
+      this.#hurriedPeers.add(to)
+    }
+  }
+
   tick(nowMs: number): void {
     if (this.#isUnused) return
     this.#isRoutingDue = true
     for (const [id, peer] of this.#peers)
       if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
-    this.followChanges()
+    this.followChanges(nowMs)
+    this.epochs.tick(nowMs)
     const { epoch } = this.#own
     this.#isSettled ||= this.#awaitedAdmissions().every((admission) => admission.epoch === epoch)
-    if (this.#owner.nearKeys === undefined && this.#areAllSettled(nowMs)) {
-      this.#owner.startList((id) => {
-        for (const peer of this.#peers.values()) peer.onKeyChanged(this.#owner.nearKeys, id)
-      })
+    if (!this.#isAgreed && this.#areAllSettled(nowMs)) {
+      this.#isAgreed = true
+      this.#lister.nearKeys.dropFormerKeys()
+      // After a fault, counts may have arrived since the last scan.
+      this.#lister.isScanDue = true
     }
-    this.#owner.tick(nowMs)
+    if (this.#lister.isScanDue && this.#knowsOwnKeys(nowMs)) this.#lister.scan()
+    this.#lister.tick(nowMs)
+  }
+
+  /** Whether this node has the counts of its keys, including what it has admitted before it owned them. */
+  #knowsOwnKeys(nowMs: number): boolean {
+    const replica = this.#replica
+    const { placement, self } = replica.membership
+    if (this.rules === undefined || !placement.has(self.id) || replica.awaitsHandOver) return false
+    const holdsOwnKey = this.#awaitedAdmissions().some(({ key }) => ownsKey(replica, key.hi))
+    return !holdsOwnKey && replica.canDecide(nowMs)
   }
 
   /** Also waits until nodes that have left are gone: they may still send reports and counts. */
@@ -153,13 +184,15 @@ export class OvershootSync {
   /** Adds this node's messages to those that are sent now. A report precedes a forward, which then sees it. */
   addMessages(others: readonly OutboundMessage[], nowMs: number): readonly OutboundMessage[] {
     if (this.#isUnused) return others
-    this.followChanges()
+    this.followChanges(nowMs)
     const { stage } = this.#own
     this.#route(nowMs)
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
-      if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs))
-        this.#write(outbound.to, messages, nowMs)
+      if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs)) {
+        const isRound = outbound.message.type === 'heartbeat'
+        this.#write(outbound.to, messages, nowMs, isRound ? this.#lister.rumours.due(nowMs) : NO_RUMOURS)
+      }
       messages.push(outbound)
     }
     const hurried = stage === 'left' ? this.#peers.keys() : this.#hurriedPeers
@@ -170,27 +203,29 @@ export class OvershootSync {
 
   /**
    * Whether a message takes an `OvershootSyncMessage` along. Both then leave in one write. Heartbeats always
-   * do. Forwards and replies do if their keys need it, or if that ends a change sooner.
+   * do, and so does the end of a transfer. Forwards and replies do if their keys need it, or if that ends a
+   * change sooner.
    */
   #isCarrier(to: NodeId, message: Message, nowMs: number): boolean {
     // A silent peer may be dead. Only reports that it has not got can go to the next owner.
     const peer = this.#peers.get(to)
     if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
       return false
+    if (message.type === 'ownership-transfer') return message.members.length > 0
     if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
     if (peer === undefined || peer.awaitsMessage(this.#own)) return true
     return (
       message.type === 'forward' &&
-      message.checks.some(({ hashHi: hi, hashLo: lo }) => this.#heldTokens.has(keyId({ hi, lo })))
+      message.checks.some(({ hashHi: hi, hashLo: lo }) => this.held.of(keyId({ hi, lo })))
     )
   }
 
-  #write(to: NodeId, messages: OutboundMessage[], nowMs: number): void {
+  #write(to: NodeId, messages: OutboundMessage[], nowMs: number, rumours = NO_RUMOURS): void {
     const peer = this.rules !== undefined || this.#peers.has(to) ? this.#peerOf(to) : undefined
     const own = this.#own
-    const list = own.stage === 'permitting' ? this.#owner.nearKeys : undefined
+    const list = own.extent === 'overflow' ? undefined : this.#lister.nearKeys
     for (let count = 0; count < MESSAGES_PER_CARRIER_MAX; count++) {
-      const message = peer?.nextMessage(own, list, nowMs)
+      const message = peer?.nextMessage(own, list, count === 0 ? rumours : NO_RUMOURS, nowMs)
       if (message === undefined) return
       messages.push({ type: 'send', to, message })
     }
@@ -221,7 +256,7 @@ export class OvershootSync {
   #bookHere(admission: HeldAdmission, nowMs: number): void {
     const rule = this.#owner.knowsLimits(admission.rule) ? admission.rule : admission.ruleWithLimits
     this.#owner.book({ ...admission, rule }, nowMs)
-    this.#release(admission)
+    this.held.release(admission)
   }
 
   get #isUnused(): boolean {
@@ -229,34 +264,37 @@ export class OvershootSync {
   }
 
   /** Call it before the epoch or a permission is read: the members or the rules may have changed. */
-  followChanges(): void {
-    const terms = (this.#replica.membership.placement.view + (this.rules ?? 0)) >>> 0
-    if (terms !== this.#own.terms || this.#owner.formerLimits.isFull) this.#beginEpoch(terms)
-    const stage = this.#stage
-    if (stage !== this.#own.stage) this.#own = { ...this.#own, stage }
+  followChanges(nowMs: number): void {
+    const { epochs } = this
+    if (!epochs.isPresent(this.#replica.membership.placement, this.rules ?? 0)) this.#beginEpoch(nowMs)
+    const [stage, { extent }] = [this.#stage, this.#lister]
+    if (stage !== this.#own.stage || extent !== this.#own.extent)
+      this.#own = { ...this.#own, stage, extent }
   }
 
-  #beginEpoch(terms: number): void {
-    this.#own = { ...this.#own, terms, epoch: this.#own.epoch + 1 }
-    this.#isSettled = false
-    this.#owner.discardList()
-    this.#owner.formerLimits.clear()
-    for (const peer of this.#peers.values()) this.#takeBackUnsent(peer)
+  #beginEpoch(nowMs: number): void {
+    const [{ epochs }, { membership }] = [this, this.#replica]
+    const left = epochs.begin(membership.placement, this.rules ?? 0, otherNodes(membership), nowMs)
+    this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present }
+    this.#isSettled = this.#isAgreed = false
+    if (left.length > 0) this.#lister.isScanDue = true
+    for (const id of left) this.#peers.get(id)?.onLeftRing(epochs.present)
+    for (const peer of this.#peers.values()) {
+      this.#takeBackUnsent(peer)
+      peer.renewPermission(this.#own, epochs)
+    }
+    this.#passOnHistories(nowMs)
   }
 
   /** Throws unless the held tokens are those of the unrouted and the unacknowledged admissions. */
   checkInvariants(): void {
-    const rest = new Map(this.#heldTokens)
     const atPeers = [...this.#peers.values()].flatMap(({ outgoing }) => outgoing.admissions)
-    for (const { key, cost } of this.#unrouted.concat(atPeers))
-      rest.set(keyId(key), (rest.get(keyId(key)) ?? 0) - cost)
-    for (const [id, tokens] of rest)
-      if (tokens !== 0) throw new Error(`key ${id} has ${tokens} held tokens without an admission`)
+    this.held.assertEqual(this.#unrouted.concat(atPeers))
   }
 
   get #stage(): OvershootStage {
     if (this.#replica.membership.self.state === 'left') return 'left'
-    if (this.#owner.nearKeys?.isComplete) return 'permitting'
+    if (this.#isAgreed && this.#lister.extent === 'all') return 'permitting'
     return this.#isSettled ? 'settled' : 'reporting'
   }
 
@@ -290,7 +328,7 @@ export class OvershootSync {
   /** The process has ended. It may have booked the reports that it has got, so they are not repeated. */
   #forget(id: NodeId, peer: OvershootPeer): void {
     this.#takeBackUnsent(peer)
-    for (const admission of peer.outgoing.admissions) this.#release(admission)
+    for (const admission of peer.outgoing.admissions) this.held.release(admission)
     this.#peers.delete(id)
   }
 }

@@ -1,23 +1,47 @@
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
-import type { Placement } from '../../../../cluster/ring/placement.ts'
-import { type NodeId, sortedIndexOf } from '../../../../crdt/node-id.ts'
+import { PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { BackendCheck } from '../../limiter/check.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { createRuleHasher, type KeyHash, keyId } from '../../limiter/key-hash.ts'
-import { commonStates, farKeyDecision } from '../../limiter/overshoot/nearness.ts'
+import {
+  decisionAt,
+  type KeyLevel,
+  type LevelSource,
+  levelAfter,
+  levelByCounts,
+  levelSourceOf,
+  periodEndMs,
+  shownLimit,
+  UNUSED,
+} from '../../limiter/overshoot/key-level.ts'
+import { commonStates, mostUsedTokens } from '../../limiter/overshoot/nearness.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { asksForUsage } from '../account.ts'
 import { limitShare } from '../limit-share.ts'
 import type { CountedCheck } from '../pending-checks.ts'
-import type { RemoteCheck } from '../remote-decision-cache.ts'
-import { type OvershootDependencies, OvershootOwner } from './overshoot-owner.ts'
+import { capOf } from './caps.ts'
+import { ForwardCounts, type ForwardReason } from './forward-reasons.ts'
+import { KeyLister } from './key-lister.ts'
+import type { OvershootDependencies } from './overshoot-dependencies.ts'
+import { OvershootOwner } from './overshoot-owner.ts'
+import type { OvershootPeer } from './overshoot-peer.ts'
 import { OvershootSync } from './overshoot-sync.ts'
 
-type Candidate = Pick<CountedCheck, 'state' | 'key' | 'cost' | 'owner' | 'hasOwnLimits'>
+type Candidate = Pick<CountedCheck, 'state' | 'key' | 'cost' | 'owner' | 'hasOwnLimits' | 'account'>
+
+/** The other limits under which the owner has decided a key for this node. Its list covers them from then on. */
+interface DecidedLimits {
+  readonly name: string
+  readonly epoch: number
+  readonly listings: OvershootPeer['listings'] | undefined
+}
 
 /** With more keys in `#decidedLimits`, it begins again. Each of them then costs one more forward. */
 const DECIDED_KEYS_MAX = 65_536
+/** A cluster that has become small needs this time to copy all counts to all nodes. */
+const COPYING_MS = 10_000
 
 /**
  * Rules with `overshoot`: while a key is far from its limits, the asked node admits at once, and reports
@@ -25,24 +49,23 @@ const DECIDED_KEYS_MAX = 65_536
  * of all nodes add up to the overshoot. docs/internals/proofs.md derives the bound from that.
  */
 export class Overshoot {
+  readonly lister: KeyLister
   readonly owner: OvershootOwner
   readonly sync: OvershootSync
+  readonly forwards = new ForwardCounts()
   readonly #dependencies: OvershootDependencies
   /** The names of the limits by which owners judge keys that they have not decided yet. */
   #commonLimits: ReadonlySet<string> = new Set()
-  /**
-   * By `keyId`: the other limits under which the owner has decided a key for this node, in this epoch. So
-   * new limits of a key apply to its next check.
-   */
-  readonly #decidedLimits = new Map<number, string>()
-  #knownChanges = 0
+  /** By `keyId`. So new limits of a key apply to its next check. */
+  readonly #decidedLimits = new Map<number, DecidedLimits>()
   /** By `keyId`: the last adjustment, while it is on its way. Checks follow it to the owner. */
   readonly #adjustments = new Map<number, CountedCheck>()
 
-  constructor(dependencies: OvershootDependencies) {
+  constructor(dependencies: OvershootDependencies, gossipIntervalMs: number) {
     this.#dependencies = dependencies
-    this.owner = new OvershootOwner(dependencies)
-    this.sync = new OvershootSync(dependencies.replica, this.owner)
+    this.lister = new KeyLister(dependencies, gossipIntervalMs)
+    this.owner = new OvershootOwner(dependencies, this.lister)
+    this.sync = new OvershootSync(dependencies.replica, this.owner, this.lister)
     this.onRulesChanged()
   }
 
@@ -53,57 +76,97 @@ export class Overshoot {
       return tables ? commonStates(tables) : []
     })
     this.#commonLimits = new Set(states.map(({ rule }) => rule.name))
-    this.sync.rules = states.length === 0 ? undefined : fingerprintOf(states)
+    const rules = states.length === 0 ? undefined : fingerprintOf(states)
+    if (rules !== this.sync.rules) this.lister.discardList()
+    // A rule may have got headers, so that its busy keys need levels.
+    else this.lister.isScanDue = true
+    this.sync.rules = rules
   }
 
-  /** Undefined if the owner has to decide. */
-  admit(check: CountedCheck): Decision | undefined {
-    const { state, key, cost, owner, askedMs: admittedMs } = check
-    if (check.modifiers !== undefined || !this.#mayAdmit(check, admittedMs)) return undefined
-    const { sync } = this
-    const billingDay = check.account?.billingDay
-    sync.hold(owner, {
+  /** For a rule with `overshoot`. Undefined if the owner has to decide. */
+  admit(check: CountedCheck, needsOwner = false): Decision | undefined {
+    const { action, state, key, cost, owner, askedMs: admittedMs } = check
+    if (action !== 'check') return undefined
+    const decision = needsOwner || check.modifiers ? 'request' : this.#decide(check, admittedMs)
+    if (typeof decision === 'string') {
+      this.forwards.add(state.rule.name, decision)
+      return undefined
+    }
+    this.sync.hold(owner, {
       rule: state.rule.name,
       key,
       cost,
       admittedMs,
-      billingDay,
-      epoch: sync.epoch,
+      billingDay: check.account?.billingDay,
+      epoch: this.sync.epochs.present,
       ruleWithLimits: state.nameWithLimits(),
     })
-    return farKeyDecision(state, sync.heldTokens(keyId(key)), billingDay, admittedMs)
+    return decision
   }
 
   /** Whether `admit` would admit this request. */
   wouldAdmit(state: RuleState, key: KeyHash, request: BackendCheck, nowMs: number): boolean {
-    const { cost, needsOwner, maxWaitMs } = request
-    if (state.overshoot === 0 || needsOwner || maxWaitMs !== undefined || asksForUsage(request))
-      return false
+    const { cost, needsOwner, maxWaitMs, account } = request
+    if (!state.hasOvershoot || needsOwner || maxWaitMs !== undefined) return false
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
+    if (owner === undefined) return false
     const hasOwnLimits = request.limits !== undefined
-    return owner !== undefined && this.#mayAdmit({ state, key, cost, owner, hasOwnLimits }, nowMs)
+    return typeof this.#decide({ state, key, cost, owner, hasOwnLimits, account }, nowMs) !== 'string'
   }
 
-  #mayAdmit(check: Candidate, nowMs: number): boolean {
+  /** Returns the admission, or why the owner has to decide. Takes no tokens. */
+  #decide(check: Candidate, nowMs: number): Decision | ForwardReason {
     const { state, key, cost, owner } = check
-    if (state.overshoot === 0 || cost === 0) return false
-    const { replica } = this.#dependencies
-    const { placement, self } = replica.membership
+    const [{ replica }, { sync }] = [this.#dependencies, this]
+    const { membership } = replica
     const id = keyId(key)
-    this.sync.followChanges()
-    return (
-      this.sync.isPermitted(owner, id) &&
-      this.sync.heldTokens(id) + cost <= capOf(self.id, check, placement) &&
-      !this.#adjustments.has(id) &&
-      this.#ownerKnowsLimits(check, id) &&
-      limitFraction(limitShare(replica, state, self.id, nowMs).limit) === 1 &&
-      replica.canDecide(nowMs, key.hi)
-    )
+    if (cost === 0 || asksForUsage(check) || this.#adjustments.has(id)) return 'request'
+    const source = levelSourceOf(state, !membership.mode.wasPartialSince(nowMs - COPYING_MS))
+    if (source === 'owner' && !state.rule.hasNoHeaders) return 'headers'
+    const share = limitShare(replica, state, membership.self.id, nowMs)
+    if (limitFraction(share.limit) < 1) return 'partition'
+
+    sync.followChanges(nowMs)
+    const peer = sync.peer(owner)
+    if (peer?.extent === 'overflow') return 'overflow'
+    if (peer === undefined || peer.extent === 'none') return 'change'
+    const cap = capOf(check, peer, sync.epochs, membership)
+    if (cap === undefined || !replica.canDecide(nowMs, key.hi)) return 'change'
+    if (source === 'list' && !peer.tellsLevels) return 'headers'
+
+    const listing = peer.listings.get(id)
+    if (listing === 'near' || this.lister.rumours.isListedAfter(id, peer.heardMs)) return 'near_limit'
+    const tokens = (sync.held.of(id)?.tokens ?? 0) + cost
+    if (tokens > cap || peer.outgoing.size >= PEER_REPORTS_MAX) return 'cap'
+    const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
+    if (hasOtherLimits || !this.#ownerKnowsLimits(check, peer)) return 'key_limits'
+    const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
+    return decision.remaining < 0 ? 'near_limit' : decision
   }
 
-  #ownerKnowsLimits(check: Candidate, id: number): boolean {
-    const decided = this.#presentDecidedLimits().get(id)
-    return decided === undefined ? this.#hasCommonLimits(check) : decided === check.state.rule.name
+  /** The key's level by its source, with the tokens that this node holds and those of the check. */
+  #levelAfter(
+    { state, key, cost, account }: Candidate,
+    source: LevelSource,
+    listed: KeyLevel | undefined,
+    nowMs: number,
+  ): KeyLevel {
+    const [limit, day] = [shownLimit(state), account?.billingDay]
+    const held = this.sync.held.of(keyId(key))
+    if (source === 'owner')
+      return levelAfter(limit, UNUSED, mostUsedTokens(state, (held?.tokens ?? 0) + cost), day, nowMs)
+    let level = source === 'counts' ? levelByCounts(state, key, day, nowMs) : (listed ?? UNUSED)
+    if (held && (limit.drainPerMs > 0 || nowMs < periodEndMs(limit, day, held.sinceMs)))
+      level = levelAfter(limit, level, held.tokens, day, held.sinceMs)
+    return levelAfter(limit, level, cost, day, nowMs)
+  }
+
+  #ownerKnowsLimits(check: Candidate, { listings }: OvershootPeer): boolean {
+    const { state, key } = check
+    const decided = this.#decidedLimits.get(keyId(key))
+    if (decided === undefined) return this.#hasCommonLimits(check)
+    const isKept = decided.listings === listings && this.sync.epochs.keptOwnerSince(decided.epoch, key.hi)
+    return isKept && decided.name === state.rule.name
   }
 
   /** Limits of a single key may equal those of the rule. The key may still bring use from another counter. */
@@ -113,45 +176,25 @@ export class Overshoot {
 
   onForward(check: CountedCheck): void {
     const { action, state, key } = check
-    if (state.overshoot > 0 && action !== 'check') this.#adjustments.set(keyId(key), check)
+    if (state.hasOvershoot && action !== 'check') this.#adjustments.set(keyId(key), check)
   }
 
   /** A forward has its answer. The near keys of the decider have arrived before it. */
-  onAnswer(check: CountedCheck, decider: NodeId): void {
+  onAnswer(check: CountedCheck, decider: NodeId, nowMs: number): void {
     const { action, state, key, account } = check
-    if (state.overshoot === 0) return
+    if (!state.hasOvershoot) return
     if (this.#adjustments.get(keyId(key)) === check) this.#adjustments.delete(keyId(key))
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
     if (action !== 'check' || decider !== owner || account?.usage === 'only') return
-    const { name } = state.rule
-    this.sync.followChanges()
-    if (this.#hasCommonLimits(check)) this.#decidedLimits.delete(keyId(key))
-    else this.#presentDecidedLimits().set(keyId(key), name)
+    if (this.#hasCommonLimits(check)) {
+      this.#decidedLimits.delete(keyId(key))
+      return
+    }
+    if (this.#decidedLimits.size >= DECIDED_KEYS_MAX) this.#decidedLimits.clear()
+    this.sync.followChanges(nowMs)
+    const [epoch, listings] = [this.sync.epochs.present, this.sync.peer(decider)?.listings]
+    this.#decidedLimits.set(keyId(key), { name: state.rule.name, epoch, listings })
   }
-
-  #presentDecidedLimits(): Map<number, string> {
-    const { changes } = this.sync
-    if (changes !== this.#knownChanges || this.#decidedLimits.size > DECIDED_KEYS_MAX)
-      this.#decidedLimits.clear()
-    this.#knownChanges = changes
-    return this.#decidedLimits
-  }
-}
-
-/**
- * The tokens of a key that a node may hold. All members but the owner divide the overshoot, and the key
- * selects which of them get the remainder. With 5 tokens and 4 members, the caps are 2, 2 and 1.
- */
-function capOf(
-  node: NodeId,
-  { state, key, owner }: Pick<RemoteCheck, 'state' | 'key' | 'owner'>,
-  { members }: Placement,
-): number {
-  const [index, ownerIndex] = [sortedIndexOf(members, node), sortedIndexOf(members, owner)]
-  if (members[index] !== node) return 0
-  const holders = members.length - 1
-  const rank = ((index > ownerIndex ? index - 1 : index) + (key.lo >>> 2)) % holders
-  return Math.floor((state.overshoot + rank) / holders)
 }
 
 /** Equal for equal limits and overshoots, in any order. */

@@ -1,0 +1,128 @@
+import { alignedWindow, windowEndMs } from '../algorithms/aligned-window.ts'
+import { hasBillingDay } from '../algorithms/billing-window.ts'
+import type { Decision } from '../decision.ts'
+import type { KeyHash } from '../key-hash.ts'
+import { usageOf } from '../key-usage.ts'
+import type { Limit } from '../limit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import type { RuleState } from '../tables/rule-state.ts'
+
+/**
+ * The numbers in an answer that is given at once. They describe the shown limit, which is the one with the
+ * smallest burst. A key is near its limits before another one can have fewer tokens left.
+ *
+ * | shown limit                     | each node has all counts | otherwise |
+ * | ------------------------------- | ------------------------ | --------- |
+ * | window below an hour            | counts                   | list      |
+ * | bucket below an hour            | list                     | list      |
+ * | longer window, or quota         | counts                   | owner     |
+ * | longer bucket, first-hit window | list                     | owner     |
+ *
+ * Counts give the level of a window exactly, but that of a bucket only roughly. So the owner's list has
+ * the level of each busy key, and any other key counts as unused.
+ */
+export type LevelSource = 'counts' | 'list' | 'owner'
+
+/** What a key has used of its shown limit. */
+export interface KeyLevel {
+  readonly used: number
+  /** When all tokens are free again. */
+  readonly freeAtMs: number
+}
+
+export const UNUSED: KeyLevel = { used: 0, freeAtMs: 0 }
+
+const HOUR_MS = 3_600_000
+/** Under a limit below an hour, a key is busy if it has used more than this part of the burst. */
+const BUSY_SHARE = 1 / 4
+
+export function shownLimit({ store, shownIndex }: RuleState): Limit {
+  return store.limits[shownIndex] as Limit
+}
+
+export function levelSourceOf(state: RuleState, hasAllCounts: boolean): LevelSource {
+  if (hasAllCounts && isCounted(shownLimit(state))) return 'counts'
+  return Number.isFinite(quietTokens(state, hasAllCounts)) ? 'list' : 'owner'
+}
+
+/** A key that has used more is busy. Infinite if the list has no levels for these limits. */
+export function quietTokens(state: RuleState, hasAllCounts: boolean): number {
+  const limit = shownLimit(state)
+  const { rate, burst } = limit.policy
+  if (state.rule.hasNoHeaders) return Number.POSITIVE_INFINITY
+  if (rate.periodMs < HOUR_MS && !limit.algorithm.opensOnFirstHit) return burst * BUSY_SHARE
+  return hasAllCounts && !isCounted(limit) ? 0 : Number.POSITIVE_INFINITY
+}
+
+function isCounted({ drainPerMs, algorithm }: Limit): boolean {
+  return drainPerMs === 0 && !algorithm.opensOnFirstHit
+}
+
+/** For a key that this node decides by `store`. Undefined unless it is busy. */
+export function busyLevel(
+  state: RuleState,
+  store: KeyStore,
+  { hi, lo }: KeyHash,
+  hasAllCounts: boolean,
+  nowMs: number,
+): KeyLevel | undefined {
+  const { drainPerMs, tokenUnits } = shownLimit(state)
+  const row = store.table.find(hi, lo)
+  const units = store.level(row, state.shownIndex, nowMs)
+  if (units / tokenUnits <= quietTokens(state, hasAllCounts)) return undefined
+  const freeInMs =
+    drainPerMs > 0 ? units / drainPerMs : store.timeToFreeMs(row, state.shownIndex, units, nowMs)
+  return { used: Math.ceil(units / tokenUnits), freeAtMs: nowMs + Math.floor(freeInMs) }
+}
+
+/** For the source `counts`. */
+export function levelByCounts(
+  state: RuleState,
+  key: KeyHash,
+  billingDay: number | undefined,
+  nowMs: number,
+): KeyLevel {
+  const limit = shownLimit(state)
+  const usage = hasBillingDay(limit) && usageOf(state, key, nowMs, billingDay)[state.shownIndex]
+  if (usage) return { used: usage.used, freeAtMs: usage.renewsMs }
+  const used = state.exactUseOf(key, nowMs)[state.shownIndex] as number
+  return { used, freeAtMs: periodEndMs(limit, billingDay, nowMs) }
+}
+
+export function usedAt({ drainPerMs, tokenUnits }: Limit, level: KeyLevel, nowMs: number): number {
+  if (nowMs >= level.freeAtMs) return 0
+  return drainPerMs > 0 ? ((level.freeAtMs - nowMs) * drainPerMs) / tokenUnits : level.used
+}
+
+/** The level after the key has taken further tokens at `atMs`. */
+export function levelAfter(
+  limit: Limit,
+  level: KeyLevel,
+  tokens: number,
+  billingDay: number | undefined,
+  atMs: number,
+): KeyLevel {
+  const before = usedAt(limit, level, atMs)
+  const used = before + tokens
+  if (limit.drainPerMs > 0)
+    return { used, freeAtMs: atMs + (used * limit.tokenUnits) / limit.drainPerMs }
+  const keepsEnd = before > 0 && limit.policy.algorithm?.type !== 'sliding-window'
+  return { used, freeAtMs: keepsEnd ? level.freeAtMs : periodEndMs(limit, billingDay, atMs) }
+}
+
+/** When a window frees a token that an unused key takes at `atMs`. */
+export function periodEndMs(limit: Limit, billingDay: number | undefined, atMs: number): number {
+  if (limit.algorithm === alignedWindow) return windowEndMs(limit, atMs)
+  const period = limit.calendar?.billing?.periodAt(billingDay, atMs)
+  return period?.endMs ?? atMs + limit.policy.rate.periodMs
+}
+
+/** `level` includes the check. `remaining` is negative if it does not fit. */
+export function decisionAt(state: RuleState, level: KeyLevel, nowMs: number): Decision {
+  const remaining = Math.floor(state.costMax - level.used + ROUNDING)
+  const resetMs = Math.ceil(level.freeAtMs - nowMs)
+  return { type: 'allowed', limit: state.shownIndex, remaining, resetMs, delayMs: 0 }
+}
+
+/** Times with fractions of a millisecond are not exact, which must not cost a whole token. */
+const ROUNDING = 1e-3

@@ -1,0 +1,45 @@
+import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { Limiter } from '../../limiter/limiter.ts'
+import type { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
+import { PARTITION_MULTIPLIED } from '../../limiter/store/key-table.ts'
+
+/**
+ * Takes the histories of the keys for which `nextOwner` names a peer. Debts come first, then the buckets with
+ * the most pauses.
+ *
+ * Reports for a key still arrive long after it has got another owner. Without its pauses, the new owner
+ * would count them all as fresh tokens. And the counts do not show a debt of many bursts.
+ */
+export function takeHistories(
+  limiter: Limiter,
+  idleTimes: IdleTimes,
+  nextOwner: (hashHi: number) => NodeId | undefined,
+  nowMs: number,
+): { readonly to: NodeId; readonly history: BucketHistory }[] {
+  const moved = idleTimes.take((hashHi) => nextOwner(hashHi) !== undefined)
+  const histories = moved.flatMap(({ rule, key, times }) => {
+    const store = limiter.rule(rule)?.presentStore(key)
+    const row = store?.table.find(key.hi, key.lo) as number
+    return times.flatMap((time, index) => {
+      const limit = limiter.rule(rule)?.store.limits[index]
+      if (!time || !limit?.drainPerMs || !time.isFor(limit)) return []
+      if (store === undefined) time.recordUnused(nowMs)
+      else time.record(store, row, index, nowMs)
+      const isExact = store !== undefined && !store.table.hasFlag(row, PARTITION_MULTIPLIED)
+      const level = isExact ? store.level(row, index, nowMs) : 0
+      const history: BucketHistory = {
+        rule,
+        hashHi: key.hi,
+        hashLo: key.lo,
+        index,
+        atMs: nowMs,
+        busyMs: Math.ceil(level / limit.drainPerMs),
+        pauses: time.export(nowMs),
+      }
+      const urgency = level > limit.capacityUnits ? Number.MAX_SAFE_INTEGER : history.pauses.length
+      return { to: nextOwner(key.hi) as NodeId, history, urgency }
+    })
+  })
+  return histories.sort((a, b) => b.urgency - a.urgency)
+}

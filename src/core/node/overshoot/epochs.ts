@@ -1,0 +1,86 @@
+import { Placement } from '../../../../cluster/ring/placement.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
+
+/** The time between two changes of the members or the rules, as one node sees them. */
+interface Epoch {
+  /** Fingerprint of the members and the rules. */
+  readonly terms: number
+  endMs: number
+  /** The most other nodes that there have been in this epoch or since. */
+  othersMax: number
+  /** Its ring, if it has ended because members have left the ring. */
+  ringBeforeLeave: Placement | undefined
+}
+
+/** Several turns of heartbeats, in which each owner renews its permission. */
+const REMEMBERED_MS = 90_000
+const EPOCHS_MAX = 1_024
+
+/**
+ * The recent epochs of this node, numbered from 1. An owner's permission names an epoch. It stays valid in
+ * later ones, except for the keys that the owner has got since.
+ */
+export class Epochs {
+  readonly #epochs: Epoch[] = []
+  #first = 1
+  #ring = new Placement([])
+  #rules: number | undefined
+
+  get present(): number {
+    return this.#first + this.#epochs.length - 1
+  }
+
+  get terms(): number {
+    return this.#epochs.at(-1)?.terms ?? 0
+  }
+
+  isPresent({ view }: Placement, rules: number): boolean {
+    return view === this.#ring.view && rules === this.#rules
+  }
+
+  /** Returns the members that have left the ring. Other rules end all earlier permissions. */
+  begin(ring: Placement, rules: number, others: number, nowMs: number): readonly NodeId[] {
+    const left = this.#ring.members.filter((id) => !ring.has(id))
+    const last = this.#epochs.at(-1)
+    if (last !== undefined) {
+      last.endMs = nowMs
+      if (left.length > 0) last.ringBeforeLeave = this.#ring
+    }
+    this.#drop(rules === this.#rules ? this.#epochs.length - EPOCHS_MAX : this.#epochs.length)
+    const terms = (ring.view + rules) >>> 0
+    const endMs = Number.POSITIVE_INFINITY
+    this.#epochs.push({ terms, endMs, othersMax: 0, ringBeforeLeave: undefined })
+    for (const epoch of this.#epochs) epoch.othersMax = Math.max(epoch.othersMax, others)
+    this.#ring = ring
+    this.#rules = rules
+    return left
+  }
+
+  tick(nowMs: number): void {
+    this.#drop(this.#epochs.findIndex(({ endMs }) => nowMs - endMs < REMEMBERED_MS))
+  }
+
+  #drop(count: number): void {
+    if (count > 0) this.#first += this.#epochs.splice(0, count).length
+  }
+
+  /** Whether this node has had these terms in that epoch or since. */
+  hadTermsSince(epoch: number, terms: number): boolean {
+    const at = epoch - this.#first
+    return at >= 0 && this.#epochs.findLastIndex((one) => one.terms === terms) >= at
+  }
+
+  /** Whether no owner of the key has left since that epoch. False if the epoch is forgotten. */
+  keptOwnerSince(epoch: number, hashHi: number): boolean {
+    if (epoch < this.#first) return false
+    for (let at = epoch - this.#first; at < this.#epochs.length - 1; at++) {
+      const owner = this.#epochs[at]?.ringBeforeLeave?.owner(hashHi)
+      if (owner !== undefined && !this.#ring.has(owner)) return false
+    }
+    return true
+  }
+
+  othersMaxSince(epoch: number): number {
+    return this.#epochs[epoch - this.#first]?.othersMax ?? Number.POSITIVE_INFINITY
+  }
+}

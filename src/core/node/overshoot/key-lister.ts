@@ -1,0 +1,148 @@
+import type { ListExtent } from '../../../../cluster/overshoot/overshoot-message.ts'
+import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
+import type { Decision } from '../../limiter/decision.ts'
+import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
+import { busyLevel, shownLimit, usedAt } from '../../limiter/overshoot/key-level.ts'
+import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
+import type { KeyStore } from '../../limiter/store/key-store.ts'
+import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { FormerLimits } from './former-limits.ts'
+import { type KeyOfRule, type Listing, NearKeys } from './near-keys.ts'
+import { NearRumours } from './near-rumours.ts'
+import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
+
+/** An owner with too many near keys decides all its keys for this time, and then lists them again. */
+const RELIST_AFTER_MS = 60_000
+/**
+ * A key that a bucket has refused stays near for this long after its wait. Otherwise other nodes would
+ * admit its next checks, and their debt would make the next `Retry-After` too short.
+ */
+const NEAR_AFTER_WAIT_MS = 5_000
+
+/** Keeps the list of an owner true while its keys are used, and while it gets and loses keys. */
+export class KeyLister {
+  readonly #dependencies: OvershootDependencies
+  readonly formerLimits: FormerLimits
+  readonly rumours: NearRumours
+  nearKeys: NearKeys
+  /** Called when a key of `nearKeys` changes. */
+  onChange: (id: number) => void = () => undefined
+  /** Whether this node may have got keys since its last scan began. */
+  isScanDue = true
+  #hasAllCounts = true
+
+  constructor(dependencies: OvershootDependencies, gossipIntervalMs: number) {
+    this.#dependencies = dependencies
+    this.formerLimits = new FormerLimits(dependencies.limiter)
+    this.rumours = new NearRumours(gossipIntervalMs)
+    this.nearKeys = this.#createList()
+  }
+
+  get extent(): ListExtent {
+    if (this.nearKeys.overflowMs !== undefined) return 'overflow'
+    return this.isScanDue || this.nearKeys.isScanning ? 'earlier' : 'all'
+  }
+
+  /** Call it when any key may have come near a limit. Peers forward all checks until the next scan ends. */
+  discardList(): void {
+    this.nearKeys = this.#createList()
+    this.formerLimits.clear()
+    this.isScanDue = true
+  }
+
+  #createList(): NearKeys {
+    const { limiter, replica } = this.#dependencies
+    return new NearKeys({
+      limiter,
+      isOwned: (hi) => ownsKey(replica, hi),
+      listingOf: (key, nowMs) => this.#review(key, nowMs),
+      onChange: (id) => this.onChange(id),
+      keysMax: () => NEAR_KEYS_MAX / replica.membership.placement.members.length,
+    })
+  }
+
+  /** Call it when the counts of all keys of this node have arrived. */
+  scan(): void {
+    this.isScanDue = false
+    this.nearKeys.scan()
+  }
+
+  tick(nowMs: number): void {
+    const hasAllCounts = !this.#dependencies.replica.membership.mode.isPartial
+    this.isScanDue ||= hasAllCounts !== this.#hasAllCounts
+    this.#hasAllCounts = hasAllCounts
+    this.nearKeys.tick(nowMs)
+    const isOverflowOver = nowMs - (this.nearKeys.overflowMs ?? nowMs) > RELIST_AFTER_MS
+    if (isOverflowOver || this.formerLimits.isFull) this.discardList()
+  }
+
+  /** Call it after a check or an adjustment of the key. */
+  afterDecision(
+    state: RuleState,
+    key: KeyHash,
+    cost: number,
+    decision: Decision,
+    nowMs: number,
+  ): void {
+    const { nearKeys } = this
+    // A mere question may name another tier than the checks of the key do.
+    if (cost === 0 && nearKeys.get(keyId(key)) === 'near') {
+      if (state.tables !== undefined) nearKeys.setPinned(key, true)
+      return
+    }
+    nearKeys.setPinned(key, false)
+    const store = state.presentStore(key)
+    if (store !== undefined) this.update(state, store, key, nowMs)
+    else if (state.tables?.storeOf(key) !== undefined) this.pin(state, key, nowMs)
+    if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
+    if (state.store.limits[decision.limit]?.drainPerMs === 0) return
+    this.#list(state, key, 'near', nowMs)
+    nearKeys.keepUntil(key, nowMs + decision.retryAfterMs + NEAR_AFTER_WAIT_MS)
+  }
+
+  /** Call it when the level of a key has changed, which this node decides by `store`. */
+  update(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
+    // The level of a key does not show what Envoys may use of it.
+    const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
+    if (isAllotted || this.formerLimits.isNear(key, nowMs)) this.pin(state, key, nowMs)
+    else this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
+  }
+
+  /** The key is near until its next decision. */
+  pin(state: RuleState, key: KeyHash, nowMs: number): void {
+    this.#list(state, key, 'near', nowMs)
+    this.nearKeys.setPinned(key, true)
+  }
+
+  #list({ rule }: RuleState, key: KeyHash, listing: Listing | undefined, nowMs: number): void {
+    const { replica } = this.#dependencies
+    if (listing === this.nearKeys.get(keyId(key)) || !ownsKey(replica, key.hi)) return
+    if (listing === 'near' && replica.membership.mode.isLarge) this.rumours.add(keyId(key), nowMs)
+    this.nearKeys.set({ key, rule: rule.name }, listing, nowMs)
+  }
+
+  /** Returns the present listing if peers compute the right level from it. */
+  #listingOf(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): Listing | undefined {
+    if (isNear(state, store, key, nowMs)) return 'near'
+    const level = busyLevel(state, store, key, this.#hasAllCounts, nowMs)
+    if (level === undefined) return undefined
+    const [listed, limit, { limitsId }] = [this.nearKeys.get(keyId(key)), shownLimit(state), state]
+    const isRight =
+      typeof listed === 'object' &&
+      listed.limitsId === limitsId &&
+      listed.freeAtMs === level.freeAtMs &&
+      usedAt(limit, listed, nowMs) === usedAt(limit, level, nowMs)
+    return isRight ? listed : { limitsId, used: level.used, freeAtMs: level.freeAtMs }
+  }
+
+  /** Counts do not say which tier their key has. So a key that this node has not decided is judged in all. */
+  #review({ key, rule }: KeyOfRule, nowMs: number): Listing | undefined {
+    const tables = this.#dependencies.limiter.tablesOf(rule)
+    if (tables === undefined) return undefined
+    const states = commonStates(tables)
+    const state = states.find((one) => one.isDeciding(key)) ?? tables.stateOf(key)
+    const store = state?.presentStore(key) ?? tables.storeOf(key)
+    if (state && store) return this.#listingOf(state, store, key, nowMs)
+    return states.some((one) => mayBeBusy(one, key, this.#hasAllCounts, nowMs)) ? 'near' : undefined
+  }
+}
