@@ -94,9 +94,10 @@ export interface OvershootSyncMessage {
   readonly nearKeys: readonly number[]
   readonly farKeys: readonly number[]
 
-  readonly extent: ListExtent
-  /** The levels of some `farKeys`. Undefined if the sender has release 0.6, which tells no levels. */
-  readonly busyKeys: readonly BusyKey[] | undefined
-  readonly rumours: readonly NearRumour[]
-  readonly histories: readonly BucketHistory[]
+  /** Release 0.6 sends none of the following. It has a list only while it is `permitting`, and no levels. */
+  readonly extent?: ListExtent | undefined
+  /** The levels of some `farKeys`. */
+  readonly busyKeys?: readonly BusyKey[] | undefined
+  readonly rumours?: readonly NearRumour[] | undefined
+  readonly histories?: readonly BucketHistory[] | undefined
 }

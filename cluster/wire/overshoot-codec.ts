@@ -11,7 +11,7 @@ import { TIME_MS_MAX } from './check-codec.ts'
 import type { FrameReader } from './frame-reader.ts'
 
 export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
-  return [
+  const fields: unknown[] = [
     message.sentMs,
     message.incarnation,
     message.receiverIncarnation,
@@ -26,15 +26,21 @@ export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
     message.isNewList,
     message.nearKeys,
     message.farKeys,
-    LIST_EXTENTS.indexOf(message.extent),
-    message.busyKeys?.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]) ?? null,
-    message.rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
-    message.histories.flatMap(encodeHistory),
   ]
+  const { extent, busyKeys = [], rumours = [], histories = [] } = message
+  if (extent === undefined) return fields
+  fields.push(LIST_EXTENTS.indexOf(extent))
+  if (busyKeys.length + rumours.length + histories.length === 0) return fields
+  fields.push(
+    busyKeys.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]),
+    rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
+    histories.flatMap(encodeHistory),
+  )
+  return fields
 }
 
 export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
-  const message = {
+  return {
     type: 'overshoot-sync',
     sentMs: frame.uint(),
     incarnation: frame.uint(),
@@ -50,14 +56,11 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
     isNewList: frame.boolean(),
     nearKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
     farKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
-  } as const
-  // Release 0.6 ends here. It has a list only while it is permitting.
-  return Object.assign(message, {
-    extent: frame.optional(decodeExtent) ?? (message.stage === 'permitting' ? 'all' : 'none'),
-    busyKeys: frame.optional(() => frame.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey)),
-    rumours: frame.optional(() => frame.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)) ?? [],
-    histories: frame.optional(() => frame.tuples(FRAME_HISTORIES_MAX, decodeHistory)) ?? [],
-  })
+    extent: frame.optional(decodeExtent),
+    busyKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey)),
+    rumours: frame.optional((rest) => rest.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)),
+    histories: frame.optional((rest) => rest.tuples(FRAME_HISTORIES_MAX, decodeHistory)),
+  }
 }
 
 function decodeExtent(frame: FrameReader): ListExtent {

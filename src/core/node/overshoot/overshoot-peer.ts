@@ -28,6 +28,8 @@ export type OwnState = Pick<
 
 /** Epochs are numbered from 1. */
 const NO_EPOCH = 0
+/** Nodes that join together change the terms many times in a row. */
+const FIRST_LIST_EVERY_MS = 200
 /** Further histories for one peer are dropped. Late reports of their keys then count for longer. */
 const QUEUED_HISTORIES_MAX = 512
 
@@ -44,6 +46,8 @@ export class OvershootPeer {
   listEpoch = NO_EPOCH
   /** The last epoch of this node in which the peer has found all members settled. */
   agreedEpoch = NO_EPOCH
+  /** Whether the peer has ever got a complete list from this node, under terms that it knows. */
+  #hasOwnList = false
   #epochMin = NO_EPOCH
   readonly #histories: BucketHistory[] = []
   /** The last messages on the present link. */
@@ -78,11 +82,11 @@ export class OvershootPeer {
   }
 
   get extent(): ListExtent {
-    return this.#received?.extent ?? 'none'
+    return this.#received?.extent ?? (this.#received?.stage === 'permitting' ? 'all' : 'none')
   }
 
   get tellsLevels(): boolean {
-    return this.#received?.busyKeys !== undefined
+    return this.#received?.extent !== undefined
   }
 
   /** `sentMs` is by this node's clock. */
@@ -97,13 +101,14 @@ export class OvershootPeer {
     }
     this.heardMs = sentMs
     this.#received = message
+    this.#noteOwnList()
     this.#hasJustReported = message.reports.length > 0
   }
 
   /** Call it after each message, and when an epoch begins: the peer may have seen that change first. */
   renewPermission(own: OwnState, epochs: Epochs): void {
     const last = this.#received
-    if (last?.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
+    if (!last || this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
     if (epochs.hadTermsSince(last.receiverEpoch, last.terms)) this.listEpoch = last.receiverEpoch
     if (this.stageUnder(own) === 'permitting') this.agreedEpoch = own.epoch
   }
@@ -138,7 +143,18 @@ export class OvershootPeer {
 
   /** Whether the next message should not wait for a heartbeat. */
   awaitsMessage(own: OwnState): boolean {
-    return this.#isHeldUp || this.outgoing.size >= FRAME_REPORTS_MAX || this.#hasNewState(own)
+    return this.#isHeldUp || this.outgoing.size >= FRAME_REPORTS_MAX || this.hasNewState(own)
+  }
+
+  /** Whether the peer still forwards all keys of this node, and a message could end that now. */
+  awaitsFirstList(own: OwnState, nowMs: number): boolean {
+    if (this.#hasOwnList || own.extent !== 'all' || !this.hasNewState(own)) return false
+    return nowMs - (this.#sent?.sentMs ?? 0) >= FIRST_LIST_EVERY_MS
+  }
+
+  #noteOwnList(): void {
+    const [sent, terms] = [this.#sent, this.#received?.terms]
+    this.#hasOwnList ||= sent?.extent === 'all' && sent.receiverEpoch > 0 && sent.terms === terms
   }
 
   /** What the own list says about a key has changed. */
@@ -192,6 +208,7 @@ export class OvershootPeer {
       rumours,
       histories: this.#takeHistories(),
     }
+    this.#noteOwnList()
     return this.#sent
   }
 
@@ -226,11 +243,11 @@ export class OvershootPeer {
       this.outgoing.hasNews ||
       this.#changedKeys.size + this.#histories.length > 0 ||
       this.#sent?.acknowledgedId !== this.incoming.acknowledgedId ||
-      this.#hasNewState(own)
+      this.hasNewState(own)
     )
   }
 
-  #hasNewState({ epoch, stage, extent }: OwnState): boolean {
+  hasNewState({ epoch, stage, extent }: OwnState): boolean {
     const last = this.#sent
     return last?.receiverEpoch !== this.epoch || last.epoch !== epoch || last.stage !== stage || last.extent !== extent
   }

@@ -103,7 +103,7 @@ export class OvershootSync {
       this.#hurriedPeers.add(from)
     }
     for (const id of message.nearKeys) this.#reportSoon(id)
-    for (const { id, ageMs } of message.rumours)
+    for (const { id, ageMs } of message.rumours ?? NO_RUMOURS)
       if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reportSoon(id)
     this.#onHistories(from, message, sentMs, nowMs)
     peer.incoming.receive(message, ({ rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay }) => {
@@ -122,6 +122,7 @@ export class OvershootSync {
   }
 
   #onHistories(from: NodeId, message: OvershootSyncMessage, sentMs: number, nowMs: number): void {
+    if (message.histories === undefined) return
     const { placement, self } = this.#replica.membership
     for (const history of message.histories)
       this.#owner.importHistory(history, sentMs - (message.sentMs - history.atMs), nowMs)
@@ -145,9 +146,13 @@ export class OvershootSync {
   tick(nowMs: number): void {
     if (this.#isUnused) return
     this.#isRoutingDue = true
-    for (const [id, peer] of this.#peers)
-      if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
     this.followChanges(nowMs)
+    const { membership } = this.#replica
+    for (const [id, peer] of this.#peers) {
+      if (membership.record(id) === undefined) this.#forget(id, peer)
+      else if (peer.awaitsFirstList(this.#own, nowMs) && membership.placement.has(id))
+        this.#hurriedPeers.add(id)
+    }
     this.epochs.tick(nowMs)
     const { epoch } = this.#own
     this.#isSettled ||= this.#awaitedAdmissions().every((admission) => admission.epoch === epoch)
@@ -203,8 +208,8 @@ export class OvershootSync {
 
   /**
    * Whether a message takes an `OvershootSyncMessage` along. Both then leave in one write. Heartbeats always
-   * do, and so does the end of a transfer. Forwards and replies do if their keys need it, or if that ends a
-   * change sooner.
+   * do, and so does the end of a transfer. Other frequent messages do if that ends a change sooner, and
+   * forwards and replies also if their keys need it.
    */
   #isCarrier(to: NodeId, message: Message, nowMs: number): boolean {
     // A silent peer may be dead. Only reports that it has not got can go to the next owner.
@@ -212,6 +217,7 @@ export class OvershootSync {
     if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
       return false
     if (message.type === 'ownership-transfer') return message.members.length > 0
+    if (message.type === 'gossip' || message.type === 'digest') return peer === undefined || peer.hasNewState(this.#own)
     if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
     if (peer === undefined || peer.awaitsMessage(this.#own)) return true
     return (
