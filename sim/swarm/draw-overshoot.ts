@@ -2,7 +2,7 @@ import type { Random } from '../../cluster/random.ts'
 import type { LimitPolicy, Overshoot, Rule } from '../../src/core/limiter/policy.ts'
 import { needsOwner } from '../checkers/model/documented-bounds.ts'
 import { mixedStream } from '../engine/seeded-values.ts'
-import { pick, randomInt } from './random-choice.ts'
+import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
 /** A little more than a third, because experiments with regions or Envoy quotas have none. */
 const PERCENT_OF_SEEDS = 36
@@ -27,6 +27,7 @@ function asBucket({ rate, burst }: LimitPolicy): LimitPolicy {
 }
 
 function drawOvershoot(nodes: number, random: Random): Overshoot {
+  if (chanceOneIn(2, random)) return { tokens: pick([1, 1, 2, 5], random), isPerNode: true }
   const tokens = pick([Math.max(1, nodes - 1), randomInt(1, 4 * nodes, random)], random)
   return pick([{ tokens }, { percent: pick([25, 50, 100], random) }], random)
 }

@@ -6,7 +6,7 @@ import { DEFECTS } from './all.ts'
 import { edited, planted } from './defect.ts'
 import { withTable } from './docs-table.ts'
 import { FLEET_DAY } from './fleets.ts'
-import { OVERSHOOT_RUN } from './overshoot.ts'
+import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 import { rowOf } from './report.ts'
 
 const read = (path: string) => readFileSync(join(process.cwd(), path), 'utf8')
@@ -24,7 +24,8 @@ describe('every defect', () => {
 
   test.each(DEFECTS)('$name names existing scenarios', ({ scenarios }) => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
-    const names = [...SCENARIOS.map(({ name }) => name), ...saved, FLEET_DAY, OVERSHOOT_RUN]
+    const runs = [FLEET_DAY, OVERSHOOT_RUN, PER_NODE_RUN, NUMBERS_RUN, ...Object.values(OVERSHOOT_SWARMS)]
+    const names = [...SCENARIOS.map(({ name }) => name), ...saved, ...runs]
     expect(names).toEqual(expect.arrayContaining([...scenarios]))
   })
 })

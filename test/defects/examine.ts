@@ -8,9 +8,10 @@ import { findScenario, SCENARIOS } from '../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
 import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
+import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { FLEET_DAY } from './fleets.ts'
-import { OVERSHOOT_RUN, OVERSHOOT_SWARMS } from './overshoot.ts'
+import { NUMBERS_RUN, PER_NODE_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
@@ -29,6 +30,8 @@ const NODES_MAX = 10
 export function examine({ name, seed }: Trial): readonly Violation[] {
   if (name === FLEET_DAY) return playDay(seed, 2 * NODES_MAX).violations
   if (name === OVERSHOOT_RUN) return playOvershoot(seed, 2 * NODES_MAX).violations
+  if (name === PER_NODE_RUN) return playOvershoot(seed, 3 * NODES_MAX, true).violations
+  if (name === NUMBERS_RUN) return playNumbers(seed).violations
   const { experiment, bound } = experimentOf(name, seed)
   try {
     return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations

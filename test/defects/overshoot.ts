@@ -3,6 +3,10 @@ import type { Defect } from './defect.ts'
 /** A random run of `test/oracles/overshoot`, drawn from the seed. */
 export const OVERSHOOT_RUN = 'overshoot'
 
+/** The same with tokens for each node, and a run that judges the numbers of answers. */
+export const PER_NODE_RUN = 'overshoot for each node'
+export const NUMBERS_RUN = 'numbers'
+
 /** The experiments of the swarm that have `overshoot` and one fault. */
 export const OVERSHOOT_SWARMS = {
   kill: 'swarm with a kill',
@@ -17,9 +21,9 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'each node gets a token, also if there are more nodes than tokens',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot.ts',
-        find: 'Math.floor((state.overshoot + rank) / holders)',
-        replace: 'Math.ceil(state.overshoot / holders)',
+        file: 'src/core/node/overshoot/caps.ts',
+        find: 'Math.floor((total + rank) / holders)',
+        replace: 'Math.ceil(total / holders)',
       },
     ],
     scenarios: [OVERSHOOT_RUN],
@@ -30,7 +34,7 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/near-keys.ts',
-        find: 'this.#scan = ownedKeys(options)',
+        find: 'this.#scan = ownedKeys(this.#options)',
         replace: 'this.#scan = undefined',
       },
     ],
@@ -42,7 +46,7 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/overshoot/late-admission.ts',
-        find: 'limit.debtUnitsMax)',
+        find: 'levelMax)',
         replace: 'limit.capacityUnits)',
       },
     ],
@@ -79,7 +83,7 @@ export const OVERSHOOT: readonly Defect[] = [
       {
         file: 'src/core/node/overshoot/overshoot-sync.ts',
         find: 'else this.#unrouted.push(admission)',
-        replace: 'else this.#release(admission)',
+        replace: 'else this.held.release(admission)',
       },
     ],
     scenarios: [OVERSHOOT_RUN],
@@ -104,7 +108,7 @@ export const OVERSHOOT: readonly Defect[] = [
         file: 'src/core/node/overshoot/overshoot-sync.ts',
         find: 'peer.onLinkDown()',
         replace:
-          'peer.onLinkDown()\nfor (const one of peer.outgoing.takeUnsent()) this.#release(one)',
+          'peer.onLinkDown()\nfor (const one of peer.outgoing.takeUnsent()) this.held.release(one)',
       },
     ],
     scenarios: [OVERSHOOT_SWARMS.kill],
@@ -128,8 +132,8 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/overshoot.ts',
-        find: 'nowMs).limit) === 1',
-        replace: 'nowMs).limit) >= 0',
+        find: 'limitFraction(share.limit) < 1',
+        replace: 'false',
       },
     ],
     scenarios: [OVERSHOOT_SWARMS.split],
@@ -139,7 +143,7 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a check in a higher tier lets peers admit a used-up key again',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot-owner.ts',
+        file: 'src/core/node/overshoot/key-lister.ts',
         find: 'isAllotted || this.formerLimits.isNear(key, nowMs)',
         replace: 'isAllotted',
       },
@@ -158,4 +162,49 @@ export const OVERSHOOT: readonly Defect[] = [
     ],
     scenarios: [OVERSHOOT_RUN],
   },
+  {
+ name: 'moved-keys-stay-permitted',
+ breaks: "an owner's permission also covers the keys that it has got since",
+ edits: [{
+ file: 'src/core/node/overshoot/epochs.ts',
+ find: "if (left.length > 0) last.ringBeforeLeave = this.#ring",
+ replace: ""}],
+ scenarios: [PER_NODE_RUN],
+},
+  {
+ name: 'window-total-ignored',
+ breaks: "each node has its tokens, also if they add up to more than a window's count",
+ edits: [{
+ file: 'src/core/node/overshoot/caps.ts',
+ find: "perNode * epochs.othersMaxSince(listEpoch) <= total",
+ replace: "Number.isFinite(perNode)"}],
+ scenarios: [PER_NODE_RUN],
+},
+  {
+ name: 'histories-not-moved',
+ breaks: "a new owner gets neither the pauses nor the debt of a bucket",
+ edits: [{
+ file: 'src/core/node/overshoot/overshoot-sync.ts',
+ find: "this.#peerOf(to)?.addHistory(history)",
+ replace: ""}],
+ scenarios: [PER_NODE_RUN],
+},
+  {
+ name: 'levels-not-told',
+ breaks: "a busy key seems unused at other nodes",
+ edits: [{
+ file: 'src/core/node/overshoot/overshoot.ts',
+ find: "(listed ?? UNUSED)",
+ replace: "UNUSED"}],
+ scenarios: [NUMBERS_RUN],
+},
+  {
+ name: 'quota-hidden-by-rate',
+ breaks: "an answer shows the rate although the quota has less left",
+ edits: [{
+ file: 'src/core/limiter/overshoot/nearness.ts',
+ find: "? 1 : costMax",
+ replace: "? 1 : 1"}],
+ scenarios: [NUMBERS_RUN],
+},
 ]

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { playNumbers } from './overshoot/numbers.ts'
 import { playOvershoot } from './overshoot/play.ts'
+import { ScalingFleet } from './overshoot/scaling.ts'
 
 test.each([1, 3, 10, 13, 17, 19])(
   'greedy customers get exactly the overshoot, and each token counts once: seed %i',
@@ -23,3 +25,30 @@ test.each([
   },
   120_000,
 )
+
+test.each([3, 4, 6, 13])(
+  'with tokens for each node, greedy customers get exactly the bound while pods are replaced: seed %i',
+  (seed) => {
+    const { steps, violations, isBoundReached } = playOvershoot(seed, 16, true)
+    expect(violations, steps.join('; ')).toEqual([])
+    expect(isBoundReached).toBe(true)
+  },
+  120_000,
+)
+
+test.each(Array.from({ length: 16 }, (_, seed) => seed))(
+  'the numbers of each answer follow the usage: seed %i',
+  (seed) => {
+    const { steps, violations, admittedAtOnce } = playNumbers(seed)
+    expect(violations, steps.join('; ')).toEqual([])
+    // The last seeds have ten nodes, and limits whose numbers only the owner knows.
+    expect(admittedAtOnce > 30).toBe(seed < 11)
+  },
+)
+
+test('few checks wait in a deployment, and none within the limit is refused', () => {
+  const scaling = new ScalingFleet(12, { tokens: 1, isPerNode: true })
+  const { waited, refused } = scaling.during((fleet) => fleet.deploy(2))
+  expect(waited).toBeLessThan(0.2)
+  expect(refused).toBe(0)
+}, 120_000)

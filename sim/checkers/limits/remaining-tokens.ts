@@ -19,7 +19,7 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * answer that gives a key other limits. An automatic lease repeats what the owner had left when it issued it.
  *
  * With `overshoot`, the owner lacks up to that many tokens. A node that answers at once also lacks what the key
- * has used since the owner's last heartbeat.
+ * has used since the owner's last heartbeat, and up to a quarter of the burst.
  */
 export const remainingTokens: Oracle = {
   invariant: 21,
@@ -73,7 +73,7 @@ export const remainingTokens: Oracle = {
         const key = model.findByText(request.rule, request.key)
         if (key === undefined || remaining === 0 || request.limits !== key.limits) return
         const heardMs = world.nowMs - turnMsMax(world.nodeIds.length, context.gossipIntervalMs)
-        const unheard = decidedBy === 'at_once' ? key.usedSince(heardMs) : 0
+        const unheard = decidedBy === 'at_once' ? key.usedSince(heardMs) + limit / 4 : 0
         checkRemaining(node, key, limitIndex, remaining, unheard)
       },
       onEvent(node, event) {

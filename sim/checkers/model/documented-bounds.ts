@@ -1,4 +1,5 @@
 import type { LimitPolicy, OnPartition, Rule } from '../../../src/core/limiter/policy.ts'
+import { isDraining } from './meter.ts'
 
 // Formulas of docs/internals/proofs.md. Nodes compute them, too, and the oracles do not rely on that.
 
@@ -49,11 +50,14 @@ export function localQuota(burst: number, members: number): number {
 }
 
 /** C: the `overshoot` of a rule for a key with these limits. It is 0 where only the owner can decide. */
-export function ruleOvershoot({ overshoot }: Rule, limits: readonly LimitPolicy[]): number {
+export function ruleOvershoot({ overshoot }: Rule, limits: readonly LimitPolicy[], nodes: number): number {
   if (overshoot === undefined || limits.some(needsOwner)) return 0
   const burst = Math.min(...limits.map((limit) => limit.burst))
   const tokens = 'tokens' in overshoot ? overshoot.tokens : (burst * overshoot.percent) / 100
-  return Math.min(burst, Math.floor(tokens))
+  const written = Math.min(burst, Math.floor(tokens))
+  if (!('isPerNode' in overshoot && overshoot.isPerNode)) return written
+  const counts = limits.flatMap((limit) => (isDraining(limit) ? [] : limit.burst))
+  return Math.min(written * (nodes - 1), ...counts)
 }
 
 export function needsOwner({ algorithm, rate }: LimitPolicy): boolean {

@@ -56,12 +56,14 @@ export class ReferenceKey extends KeyMeters {
     use: this,
   }
   readonly #firstRule: Rule
+  readonly #nodes: number
   #hasLeases = false
   readonly #refunds: { readonly atMs: number; readonly cost: number }[] = []
 
-  constructor(rule: Rule, name: string) {
+  constructor(rule: Rule, name: string, nodes = 1) {
     super(rule)
     this.#firstRule = rule
+    this.#nodes = nodes
     this.rule = rule.name
     this.hashHex = name
     this.name = `${rule.name}/${name}`
@@ -94,7 +96,7 @@ export class ReferenceKey extends KeyMeters {
 
   /** The tokens that the key may get above its present limits in a healthy cluster. */
   get overshoot(): number {
-    return ruleOvershoot(this.#firstRule, this.policies)
+    return ruleOvershoot(this.#firstRule, this.policies, this.#nodes)
   }
 
   get hasRefunds(): boolean {
@@ -290,7 +292,7 @@ export class ReferenceModel {
 
   #addKey(ruleName: string, name: string): ReferenceKey {
     const rule = this.#rules.get(ruleName)
-    const key = new ReferenceKey(rule ?? { name: ruleName, limits: [] }, name)
+    const key = new ReferenceKey(rule ?? { name: ruleName, limits: [] }, name, this.#world.nodeIds.length)
     getOrCreate(this.#byHashHex, ruleName, () => new Map()).set(name, key)
     if (rule?.isInternal !== true) this.keys.push(key)
     return key

@@ -25,10 +25,10 @@ function start() {
 function startWithOverflow() {
   const started = start()
   const { cluster, usedUp } = started
-  const { nearKeys } = cluster.node(n1).overshoot.owner
+  const { lister } = cluster.node(n1).overshoot
   for (let index = 0; index < NEAR_KEYS_MAX / NODES; index++)
-    nearKeys?.add({ hi: index, lo: index << 12 }, 'demo', cluster.nowMs)
-  expect(nearKeys?.isComplete).toBe(true)
+    lister.nearKeys.set({ key: { hi: index, lo: index << 12 }, rule: 'demo' }, 'near', cluster.nowMs)
+  expect(lister.extent).toBe('all')
   cluster.check(n1, { key: usedUp, cost: 20 })
   return started
 }
@@ -55,6 +55,7 @@ test('after an overflow, the owner decides all its keys for a minute, and then l
     ['owner', 'at_once'],
     ['at_once', 'at_once'],
   ])
+  expect(cluster.node(n2).overshoot.forwards.byRule.get('demo')).toEqual(new Map([['overflow', 2]]))
   expect(cluster.check(n2, { key: usedUp }).allowed).toBe(false)
 })
 
@@ -64,7 +65,8 @@ test.each([
 ])('a scan finds %i near keys, and has room for 3: complete is %s', (count, isComplete) => {
   const { cluster, limiter, keys } = start()
   for (const key of keys.slice(0, count)) cluster.check(n1, { key, cost: 20 })
-  const list = new NearKeys({ limiter, isOwned: () => true, onChange: vi.fn(), keysMax: 3 })
+  const list = new NearKeys({ limiter, isOwned: () => true, onChange: vi.fn(), listingOf: () => 'near', keysMax: () => 3 })
+  list.scan()
   list.tick(cluster.nowMs)
-  expect([[...list.ids()].length, list.isComplete]).toEqual([3, isComplete])
+  expect([[...list.ids()].length, list.overflowMs === undefined]).toEqual([3, isComplete])
 })

@@ -41,8 +41,8 @@ test('the owner decides near the limit, and no longer when the tokens are back',
   check(n1, 20)
   cluster.advance(600)
   expect(check(n2).decidedBy).toBe('owner')
-  cluster.advance(5_000)
-  expect(check(n3).decidedBy).toBe('at_once')
+  cluster.advance(6_500)
+  expect(check(n3)).toMatchObject({ decidedBy: 'at_once', remaining: 6 })
 })
 
 test('the owner decides the first check with limits of its own, even if they equal those of the rule', () => {
@@ -125,8 +125,9 @@ test('a late report does not bring back the former tier of its key', () => {
   expect(cluster.check(n1, { key, cost: 0, limits: pro }).remaining).toBe(99)
 })
 
-test('the first answer of a small quota does not say that nothing remains', () => {
-  const { check } = start(limitBy(ALIGNED, 5, DAY_MS))
+test('without headers, the estimate for a small bucket does not say that nothing remains', () => {
+  const limit = policyOf(5, DAY_MS, 5)
+  const { check } = start(limit, { rules: [{ ...ruleWith(limit), hasNoHeaders: true }] })
   expect(check(n2)).toMatchObject({ decidedBy: 'at_once', remaining: 1 })
 })
 
@@ -254,3 +255,50 @@ test('owners decide while one node lacks the setting', () => {
   })
   expect(deciders).toEqual(['owner', 'owner', 'at_once'])
 })
+
+test('the answers of one node count down, also across those of the owner', () => {
+  const { check } = start()
+  expect([1, 2, 3, 4, 5, 6].map(() => check(n2).remaining)).toEqual([19, 18, 17, 16, 15, 14])
+})
+
+describe('with tokens for each node', () => {
+  const startPerNode = (limit: LimitPolicy, nodes: number, tokens = 1) =>
+    start(limit, { nodes, rules: [{ ...ruleWith(limit), overshoot: { tokens, isPerNode: true } }] })
+
+  test.each([
+    ['a bucket', policyOf(1, 60_000, 3), 5],
+    ['a window', limitBy(ALIGNED, 3, DAY_MS), 3],
+  ])('%s gets the bound that each answer states', (_, limit, bound) => {
+    const { cluster, key, check } = startPerNode(limit, 6)
+    expect(check(n1, 0).overshootBound).toBe(bound)
+    const answers = [n1, n1, ...cluster.ids].map((id) => cluster.ask(id, { key }))
+    cluster.advance(10)
+    expect(answers.filter((answer) => answer()?.allowed)).toHaveLength(3 + bound)
+  })
+
+  test('a debt of many bursts outlasts its counts and its owner', () => {
+    const { cluster, key, check } = startPerNode(policyOf(1, 1_000, 2), 7, 2)
+    for (const id of cluster.ids) cluster.ask(id, { key, cost: 2 })
+    cluster.advance(7_000)
+    cluster.node(n1).leave(cluster.nowMs)
+    cluster.advance(1_000)
+    expect(check(n2).retryAfterMs).toBeCloseTo(5_000, -2)
+  })
+})
+
+test.each([{ tokens: 1, isPerNode: true }, { tokens: 12 }] as const)(
+  'with %j, a leave and a join do not pause a key that keeps its owner',
+  (overshoot) => {
+    const limit = policyOf(1_000, 1_000, 1_000)
+    const { cluster, key } = start(limit, { rules: [{ ...ruleWith(limit), overshoot }] })
+    const [node, request] = [cluster.node(n2), { rule: 'demo', key, cost: 1 }]
+    const changes = [() => cluster.node(n3).leave(cluster.nowMs), () => cluster.kill(n3), () => cluster.start(n3)]
+    for (const change of changes) {
+      change()
+      for (let ms = 0; ms < 1_500; ms += 50) {
+        cluster.advance(50)
+        expect(node.estimate(request, cluster.nowMs)?.decider).toBe('prepaid')
+      }
+    }
+  },
+)

@@ -4,13 +4,15 @@ import type { ClientAnswer } from '../../../sim/engine/observer.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { largestExcess, mayLackRoom, type SeenCheck } from './history.ts'
-import type { Setting } from './setting.ts'
+import { boundOf, type Setting } from './setting.ts'
 
 /** The numbers of docs/internals/proofs.md. */
 const INVARIANTS = { overshoot: 1, refusals: 2 } as const
 
 /** Keys with this prefix are used while the members stay the same. A new owner may be stricter. */
 export const STEADY = 'steady'
+/** Keys with this prefix use 80 % of their limits all the time, and must never be refused. */
+export const HONEST = 'honest'
 
 interface KeyHistory {
   readonly rule: string
@@ -24,12 +26,25 @@ export class Judge {
   readonly violations: Violation[] = []
   admittedAtOnce = 0
   largestExcess = 0
+  isBoundReached = false
   readonly #setting: Setting
   readonly #histories = new Map<string, KeyHistory>()
   #nowMs = START_MS
+  /** Each change of the number of running pods. */
+  readonly #sizes: { readonly atMs: number; readonly pods: number }[] = []
 
   constructor(setting: Setting) {
     this.#setting = setting
+  }
+
+  onPods(pods: number, atMs: number): void {
+    if (pods !== this.#sizes.at(-1)?.pods) this.#sizes.push({ atMs, pods })
+  }
+
+  #mostPods(admitted: readonly SeenCheck[]): number {
+    const [fromMs, untilMs] = [admitted[0]?.fromMs ?? 0, admitted.at(-1)?.untilMs ?? 0]
+    const first = Math.max(0, this.#sizes.findLastIndex(({ atMs }) => atMs <= fromMs))
+    return Math.max(...this.#sizes.slice(first).map((one) => (one.atMs <= untilMs ? one.pods : 1)))
   }
 
   onAnswer({ request: { rule, key, cost }, answer, requestedMs, answeredMs }: ClientAnswer): void {
@@ -43,18 +58,21 @@ export class Judge {
     if (isAtOnce) this.admittedAtOnce += 1
     if (cost === 0) this.#judgeSum(key, answer.limit - answer.remaining, admitted)
     else if (answer.allowed) admitted.push({ ...seen, isAtOnce })
+    else if (key.startsWith(HONEST)) this.#report('refusals', `${key} is refused`)
     else refused.push(seen)
   }
 
   /** Call it at the end of the run. */
   judgeLimits(): void {
-    const { limits, quota, overshoot } = this.#setting
+    const { limits, quota } = this.#setting
     for (const history of this.#histories.values()) {
       const { rule, key, admitted } = history
-      if (rule === 'account') continue
+      if (rule === 'account' || key.startsWith(HONEST)) continue
       const ofRule = rule === 'quota' ? [quota] : limits
       const excess = Math.max(...ofRule.map((limit) => largestExcess(limit, admitted)))
       this.largestExcess = Math.max(this.largestExcess, excess)
+      const overshoot = boundOf(this.#setting, ofRule, this.#mostPods(admitted))
+      if (excess > 0 && excess >= overshoot) this.isBoundReached = true
       if (excess > overshoot)
         this.#report('overshoot', `${key} has got ${excess} above ${rule}, not ${overshoot}`)
       if (rule === 'quota' || key.startsWith(STEADY)) this.#judgeRefusals(history, ofRule)

@@ -5,7 +5,7 @@ import { memoryAddress } from '../../../sim/engine/network/network.ts'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
 import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import { pick, randomInt, shuffled } from '../../../sim/swarm/random-choice.ts'
-import { Judge, STEADY } from './judge.ts'
+import { HONEST, Judge, STEADY } from './judge.ts'
 import { accountRule, drawSetting, ruleOf, type Setting } from './setting.ts'
 
 const STEPS = 5
@@ -20,12 +20,13 @@ export interface PlayedOvershoot {
   readonly violations: readonly Violation[]
   readonly admittedAtOnce: number
   readonly largestExcess: number
+  readonly isBoundReached: boolean
   readonly mostPods: number
 }
 
 /** Plays rules with `overshoot` in a healthy fleet with late messages, new pods and greedy customers. */
-export function playOvershoot(seed: number, podsMax: number): PlayedOvershoot {
-  return new Run(seed, podsMax).play()
+export function playOvershoot(seed: number, podsMax: number, isPerNode = false): PlayedOvershoot {
+  return new Run(seed, podsMax, isPerNode).play()
 }
 
 class Run {
@@ -39,10 +40,10 @@ class Run {
   readonly #rareAccounts: string[] = []
   #isPaused = false
 
-  constructor(seed: number, podsMax: number) {
+  constructor(seed: number, podsMax: number, isPerNode: boolean) {
     this.#random = randomStream(seed, 'overshoot')
-    this.#podsMax = Math.min(podsMax, pick([4, 8, 16, 30, 60], this.#random))
-    const setting = drawSetting(this.#podsMax, this.#random)
+    this.#podsMax = Math.min(podsMax, pick([4, 8, 16, 30, isPerNode ? 100 : 60], this.#random))
+    const setting = drawSetting(this.#podsMax, isPerNode, this.#random)
     this.#setting = setting
     this.#judge = new Judge(setting)
     this.#fleet = new Fleet({
@@ -62,7 +63,11 @@ class Run {
       keysMax: 8_192,
       isInstant: true,
     })
-    this.#fleet.world.addObserver({
+    const { world } = this.#fleet
+    const countPods = () => this.#judge.onPods(world.liveNodes.length, world.nowMs)
+    world.addObserver({
+      onNodeStart: countPods,
+      onInterval: countPods,
       onAnswer: (seen) => {
         const { rule, limits } = seen.request
         const isHigherTier = setting.source === 'tier' && rule === 'quota' && limits === undefined
@@ -77,7 +82,12 @@ class Run {
     let mostPods = ready.length
     world.runFor(4_000)
     this.#sendUsualChecks()
-    for (let step = 0; step < STEPS; step++) {
+    const { isPerNode } = this.#setting
+    if (isPerNode) {
+      this.#sendHonestChecks()
+      this.#replaceUnderAttack()
+    }
+    for (let step = 0; step < (isPerNode ? 2 : STEPS); step++) {
       this.#waitForTurns(3)
       this.#askAllPods('quota', 'used up')
       this.#sendSteadyChecks(step)
@@ -95,9 +105,9 @@ class Run {
       this.#send(this.#anyPod, 'account', key, 0)
     world.runFor(1_000)
     this.#judge.judgeLimits()
-    const { violations, admittedAtOnce, largestExcess } = this.#judge
+    const { violations, admittedAtOnce, largestExcess, isBoundReached } = this.#judge
     const played = { setting: this.#setting, steps: this.#steps, mostPods }
-    return { ...played, violations, admittedAtOnce, largestExcess }
+    return { ...played, violations, admittedAtOnce, largestExcess, isBoundReached }
   }
 
   #sendUsualChecks(): void {
@@ -107,6 +117,29 @@ class Run {
       this.#send(this.#anyPod, 'api', `customer ${random.nextInt(1 + random.nextInt(40))}`)
     }
     world.scheduleAt(world.nowMs + CHECK_EVERY_MS, () => this.#sendUsualChecks())
+  }
+
+  /** With a tiny burst, a late packet alone can get such a customer refused. */
+  #sendHonestChecks(): void {
+    const [{ world }, { limits }] = [this.#fleet, this.#setting]
+    if (limits.some(({ burst }) => burst < 8)) return
+    const everyMs = Math.max(...limits.map(({ rate }) => rate.periodMs / rate.count)) / 0.8
+    for (const number of this.#isPaused ? [] : [1, 2, 3])
+      this.#send(this.#anyPod, 'api', `${HONEST} ${number}`)
+    world.scheduleAt(world.nowMs + everyMs, () => this.#sendHonestChecks())
+  }
+
+  /** All pods are replaced without a rest. Greedy keys begin at each step, and ask at each new pod. */
+  #replaceUnderAttack(): void {
+    const step = Math.ceil(this.#fleet.ready.length / pick([4, 10], this.#random))
+    this.#steps.push(`replace ${step} at a time under attack`)
+    this.#waitForTurns(2)
+    this.#fleet.deploy(step, (share) => {
+      for (const rule of ['api', 'quota']) {
+        this.#attack(rule, `from ${share.toFixed(2)} of the replacement`)
+        this.#askAllPods(rule, 'from 0.00 of the replacement')
+      }
+    })
   }
 
   #useRareAccounts(): void {
@@ -154,7 +187,8 @@ class Run {
 
   #askAllPods(rule: string, key: string): void {
     const { ready } = this.#fleet
-    const each = 1 + Math.ceil(this.#setting.overshoot / (ready.length - 1))
+    const { overshoot, isPerNode } = this.#setting
+    const each = 1 + (isPerNode ? overshoot : Math.ceil(overshoot / (ready.length - 1)))
     for (const pod of ready)
       for (let checks = 0; checks < each; checks++) this.#send(pod, rule, key)
   }

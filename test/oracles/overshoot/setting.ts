@@ -1,4 +1,5 @@
 import type { Random } from '../../../cluster/random.ts'
+import { ruleOvershoot } from '../../../sim/checkers/model/documented-bounds.ts'
 import { chanceOneIn, pick, randomInt } from '../../../sim/swarm/random-choice.ts'
 import type { Algorithm, LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 
@@ -10,6 +11,8 @@ export interface Setting {
   /** Each packet takes up to this time. */
   readonly delayMs: number
   readonly overshoot: number
+  /** Whether each node may admit that many tokens. */
+  readonly isPerNode: boolean
   /** The limits of the rule `api`. */
   readonly limits: readonly LimitPolicy[]
   /** The limit of the rule `quota`, which is not renewed during a run. */
@@ -18,9 +21,9 @@ export interface Setting {
   readonly source: 'rule' | 'tier' | 'override'
 }
 
-export function drawSetting(podsMax: number, random: Random): Setting {
+export function drawSetting(podsMax: number, isPerNode: boolean, random: Random): Setting {
   const pods = randomInt(2, podsMax, random)
-  const overshoot = pick([1, pods - 1, pods - 1, randomInt(1, 3 * pods, random)], random)
+  const overshoot = pick(isPerNode ? [1, 1, 2] : [1, pods - 1, pods - 1, randomInt(1, 3 * pods, random)], random)
   const drawBurst = () => overshoot + randomInt(0, 30, random)
   const drawLimit = (): LimitPolicy => {
     const [burst, periodMs] = [drawBurst(), pick([1_000, 4_000, 12_000], random)]
@@ -33,6 +36,7 @@ export function drawSetting(podsMax: number, random: Random): Setting {
     pods,
     delayMs: pick([1, 1, 10, 50], random),
     overshoot,
+    isPerNode,
     limits: chanceOneIn(3, random) ? [drawLimit(), drawLimit()] : [drawLimit()],
     quota: windowOf({ type: 'fixed-window', opens }, drawBurst(), DAY_MS),
     source: pick(['rule', 'rule', 'tier', 'override'] as const, random),
@@ -40,7 +44,7 @@ export function drawSetting(podsMax: number, random: Random): Setting {
 }
 
 export function ruleOf(name: string, limits: readonly LimitPolicy[], setting: Setting): Rule {
-  const rule = { name, limits, overshoot: { tokens: setting.overshoot }, leases: false }
+  const rule = plainRule(name, limits, setting)
   if (setting.source === 'rule') return rule
   const tiers = setting.source === 'tier' && { tierLimits: [limits] }
   const ofOthers = limits.map((limit) => ({
@@ -52,9 +56,21 @@ export function ruleOf(name: string, limits: readonly LimitPolicy[], setting: Se
 }
 
 /** A rule that no key uses up. Each `version` has another limit. */
-export function accountRule({ overshoot }: Setting, version: number): Rule {
+export function accountRule(setting: Setting, version: number): Rule {
   const limits = [windowOf(ALIGNED, 100_000 + version, DAY_MS)]
-  return { name: 'account', limits, overshoot: { tokens: overshoot }, leases: false }
+  return plainRule('account', limits, setting)
+}
+
+/** A large cluster admits the checks of a quota at once only if it has no headers. */
+function plainRule(name: string, limits: readonly LimitPolicy[], setting: Setting): Rule {
+  const { overshoot: tokens, isPerNode } = setting
+  const overshoot = isPerNode ? { tokens, isPerNode } : { tokens }
+  return { name, limits, overshoot, leases: false, ...(name !== 'api' && { hasNoHeaders: true }) }
+}
+
+/** The bound of the manual while this many pods run. */
+export function boundOf(setting: Setting, limits: readonly LimitPolicy[], pods: number): number {
+  return ruleOvershoot(plainRule('', limits, setting), limits, pods)
 }
 
 function windowOf(algorithm: Algorithm, count: number, periodMs: number): LimitPolicy {

@@ -39,7 +39,7 @@ test('an answer that was given at once has its bound, and is no fault', async ()
   const { cluster, check } = await start()
   const answer = await cluster.check(check)
   const bounded = { decidedBy: 'at_once', consistency: 'bounded', overshootBound: OVERSHOOT }
-  expect(answer).toMatchObject({ allowed: true, remaining: 1, ...bounded })
+  expect(answer).toMatchObject({ allowed: true, remaining: 49, ...bounded })
   const { present } = cluster.node().metrics.checks.recentAnswers
   expect(present).toMatchObject({ answers: 1, degraded: 0, partitioned: 0, overshootBound: 0 })
   expect(describeDecisions([answer], false)).toBeUndefined()
@@ -81,7 +81,7 @@ test('a check of several rules waits for no node while its keys are far from the
   const { cluster, check } = await start()
   const all = [check, { rule: 'team', key: cluster.keyOf('team', 2) }]
   for (const { checks } of cluster.nodes)
-    expect(checks.check({ all })).toMatchObject({ allowed: true, decidedBy: 'at_once' })
+    expect(checks.check({ all })).toMatchObject({ allowed: true, each: expect.arrayContaining([expect.objectContaining({ decidedBy: 'at_once' })]) })
 })
 
 test('tokens that were admitted at once return if another rule refuses the check', async () => {

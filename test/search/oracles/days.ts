@@ -4,6 +4,7 @@ import { drawLargeSize } from '../../../sim/swarm/draw-experiment.ts'
 import { mixedRandom } from '../../model/random-sequences.ts'
 import { type Months, playMonths } from '../../oracles/billing-months/play.ts'
 import { drawOvershoot, type PlayedDay, playDay } from '../../oracles/fleet-day/day.ts'
+import { playNumbers } from '../../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../../oracles/overshoot/play.ts'
 import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
 import { bySimplifying } from './attempt.ts'
@@ -47,7 +48,9 @@ export const FLEET_DAY: Oracle<Day> = {
   ...fleetOracle(playDay),
   draw: (seed) => ({ podsMax: PODS_MAX, overshoot: drawOvershoot(seed) }),
 }
-export const OVERSHOOT = fleetOracle(playOvershoot)
+export const OVERSHOOT = fleetOracle((seed, podsMax) =>
+  seed % 3 === 0 ? playNumbers(seed) : playOvershoot(seed, podsMax, seed % 3 === 1),
+)
 
 /** A run draws its own size. Most have more than 8 pods at some time. */
 function fleetOracle(
