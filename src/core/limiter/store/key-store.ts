@@ -57,7 +57,7 @@ export class KeyStore implements Buckets {
   #roles: Roles
   /** A key with more unsent tokens requests an early flush. */
   #flushTokens: number
-  /** That of the rule. So many admitted tokens may wait for their round, too. */
+  /** That of the rule, for the size of the cluster at the last decision. So many admitted tokens may wait for their round, too. */
   overshoot = 0
 
   /** `limitColumn`: if the store is only for the keys in `memory` that have these limits. */
