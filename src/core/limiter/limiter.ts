@@ -376,11 +376,10 @@ export class Limiter {
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
     const writer = new CountsWriter(this.actors, this.#options, nowMs)
     const slots = this.slots?.table.keyCount ? this.slots : undefined
-    const hasAllCounts = this.#options.hasAllCounts?.() === true
     for (const key of keys) {
       const state = this.rule(key.rule)
-      const isSkipped = by.type === 'self' && state?.hasOvershoot && levelSourceOf(state, hasAllCounts) !== 'counts'
-      if (state !== undefined && !isSkipped) writer.addRecentRows(state.store, key, by)
+      const store = by.type === 'self' && state?.hasOvershoot ? this.#shownStore(state, key) : state?.store
+      if (store !== undefined) writer.addRecentRows(store, key, by)
       if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
       writer.addRecentRows(slots, key, by)
       for (const { hi, lo } of derivedKeys({ hi: key.hashHi, lo: key.hashLo })) {
@@ -388,6 +387,12 @@ export class Limiter {
       }
     }
     return writer.finish()[0] ?? NO_COUNTS
+  }
+
+  /** The table in which this node counts the key, if peers answer by these counts. */
+  #shownStore(state: RuleState, { hashHi: hi, hashLo: lo }: KeyRef): KeyStore | undefined {
+    const source = levelSourceOf(state, this.#options.hasAllCounts?.() === true)
+    return source === 'counts' ? state.presentStore({ hi, lo }) : undefined
   }
 
   /** Own counts of these keys from the slice of `sinceMs` on, in messages that each fit into a frame. */

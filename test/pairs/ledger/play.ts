@@ -336,7 +336,7 @@ class Play {
   }
 
   #judge(request: Request, outcome: Outcome | RuleAnswer, acted: readonly Feature[]): void {
-    const verdict = new Verdict({ ...request, isAtOnce: acted.includes('overshoot') }, outcome)
+    const verdict = new Verdict(request, outcome)
     this.#note(`${request.cost}: ${describeAnswer(outcome)}`)
     this.wrong.push(...verdict.wrong)
     if (verdict.isExact) this.judged += 1

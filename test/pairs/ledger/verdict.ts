@@ -19,8 +19,6 @@ export interface Request {
   readonly isConcurrent?: boolean | undefined
   /** Whether checks follow each other so quickly that a node may get a lease. */
   readonly isInSeries?: boolean
-  /** Whether `main` has admitted it at once, so that `remaining` is a low estimate. */
-  readonly isAtOnce?: boolean
   /** Whether all nodes know all use. */
   readonly isQuiet?: boolean
   /** In a split, the share of the nodes that is on the side of the request. */
@@ -240,7 +238,7 @@ export class Verdict {
 
   /** A refusal may describe only one of several counters, and a node only what it knows. */
   #expectRemaining(): void {
-    const { accounts, isQuiet, isInSeries, isAtOnce, side } = this.#request
+    const { accounts, isQuiet, isInSeries, side } = this.#request
     const { allowed, reason, remaining, decidedBy } = this.#outcome
     const [account] = accounts
     const { rule, counters } = account
@@ -253,8 +251,7 @@ export class Verdict {
     if (side !== undefined || !isKnown) return
     if (accounts.length > 1 && (isRefused || rule.isShadow)) return
     if ((isRefused && counters.length > 1) || (rule.isShadow && reason === undefined)) return
-    const left = isCached ? recent : least(accounts.map((one) => remainingOf(one, this.#nowMs)))
-    const expected = isAtOnce ? { min: 0, max: left.max } : left
+    const expected = isCached ? recent : least(accounts.map((one) => remainingOf(one, this.#nowMs)))
     this.isExact = expected.min === expected.max
     const differences = differenceOf('remaining', remaining, expected)
     this.wrong.push(...differences.map((text) => `${text}: ${this.#describe(account)}`))

@@ -110,7 +110,8 @@ describe('a random experiment', () => {
   })
 
   test('has `overshoot` with a third of the new seeds, also beside leases, and runs with it', () => {
-    const rules = drawn.slice(100).flatMap((one) => restoreExperiment(one).rules[0] ?? [])
+    const inRow = Array.from({ length: 400 }, (_, index) => drawExperiment(1_000 + index))
+    const rules = inRow.flatMap((one) => restoreExperiment(one).rules[0] ?? [])
     const withOvershoot = rules.filter(({ overshoot }) => overshoot !== undefined)
     expect(withOvershoot.length / rules.length).toBeCloseTo(1 / 3, 1)
     expect(withOvershoot.some(({ leases }) => leases)).toBe(true)

@@ -83,6 +83,7 @@ export function levelByCounts(
   nowMs: number,
 ): KeyLevel {
   const limit = shownLimit(state)
+  state.tables?.completeCopy(key, nowMs)
   const usage = hasBillingDay(limit) && usageOf(state, key, nowMs, billingDay)[state.shownIndex]
   if (usage) return { used: usage.used, freeAtMs: usage.renewsMs }
   const used = state.exactUseOf(key, nowMs)[state.shownIndex] as number

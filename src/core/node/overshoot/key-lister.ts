@@ -135,14 +135,19 @@ export class KeyLister {
     return isRight ? listed : { limitsId, used: level.used, freeAtMs: level.freeAtMs }
   }
 
-  /** Counts do not say which tier their key has. So a key that this node has not decided is judged in all. */
+  /**
+   * Counts do not say which tier their key has. So a key is judged in all tiers, unless this node decides it by
+   * one of them or by the limits under which it was listed.
+   */
   #review({ key, rule }: KeyOfRule, nowMs: number): Listing | undefined {
-    const tables = this.#dependencies.limiter.tablesOf(rule)
+    const { limiter } = this.#dependencies
+    const [tables, named] = [limiter.tablesOf(rule), limiter.rule(rule)]
     if (tables === undefined) return undefined
-    const states = commonStates(tables)
-    const state = states.find((one) => one.isDeciding(key)) ?? tables.stateOf(key)
-    const store = state?.presentStore(key) ?? tables.storeOf(key)
+    tables.completeCopy(key, nowMs)
+    const state = named?.isDeciding(key) ? named : commonStates(tables).find((one) => one.isDeciding(key))
+    const store = state?.presentStore(key)
     if (state && store) return this.#listingOf(state, store, key, nowMs)
+    const states = commonStates(tables).concat(tables.stateOf(key) ?? [])
     return states.some((one) => mayBeBusy(one, key, this.#hasAllCounts, nowMs)) ? 'near' : undefined
   }
 }
