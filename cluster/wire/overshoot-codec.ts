@@ -1,12 +1,24 @@
 import { KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import {
   type AdmissionReport,
-  type BucketHistory, type BusyKey, LIST_EXTENTS, type ListExtent, type NearRumour,
+  type BucketHistory,
+  type BusyKey,
+  LIST_EXTENTS,
+  type ListExtent,
+  type NearRumour,
   OVERSHOOT_STAGES,
   type OvershootStage,
   type OvershootSyncMessage,
 } from '../overshoot/overshoot-message.ts'
-import { FRAME_BUSY_KEYS_MAX, FRAME_HISTORIES_MAX, FRAME_NEAR_RUMOURS_MAX, FRAME_PAUSE_NUMBERS_MAX, FRAME_NEAR_KEYS_MAX, FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../resource-limits.ts'
+import {
+  FRAME_BUSY_KEYS_MAX,
+  FRAME_HISTORIES_MAX,
+  FRAME_NEAR_KEYS_MAX,
+  FRAME_NEAR_RUMOURS_MAX,
+  FRAME_PAUSE_NUMBERS_MAX,
+  FRAME_REPORTS_MAX,
+  PEER_REPORTS_MAX,
+} from '../resource-limits.ts'
 import { TIME_MS_MAX } from './check-codec.ts'
 import type { FrameReader } from './frame-reader.ts'
 

@@ -175,7 +175,9 @@ function allowancesOf(
   const quotaTokens = hasQuotas(experiment, rule.name)
     ? Math.max(...allLimits.flat().map(({ burst }) => burst))
     : 0
-  const overshoot = Math.max(...allLimits.map((limits) => ruleOvershoot(rule, limits, experiment.nodes)))
+  const overshoot = Math.max(
+    ...allLimits.map((limits) => ruleOvershoot(rule, limits, experiment.nodes)),
+  )
   const ofReports: Allowance[] = [
     { ...ALWAYS, kind: 'healthy', tokens: overshoot },
     ...ofDeciders.map((one) => ({ ...one, kind: 'ofFaults', tokens: overshoot }) as const),

@@ -24,7 +24,13 @@ describe('every defect', () => {
 
   test.each(DEFECTS)('$name names existing scenarios', ({ scenarios }) => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
-    const runs = [FLEET_DAY, OVERSHOOT_RUN, PER_NODE_RUN, NUMBERS_RUN, ...Object.values(OVERSHOOT_SWARMS)]
+    const runs = [
+      FLEET_DAY,
+      OVERSHOOT_RUN,
+      PER_NODE_RUN,
+      NUMBERS_RUN,
+      ...Object.values(OVERSHOOT_SWARMS),
+    ]
     const names = [...SCENARIOS.map(({ name }) => name), ...saved, ...runs]
     expect(names).toEqual(expect.arrayContaining([...scenarios]))
   })

@@ -11,7 +11,7 @@ import { playDay } from '../oracles/fleet-day/day.ts'
 import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { FLEET_DAY } from './fleets.ts'
-import { NUMBERS_RUN, PER_NODE_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS } from './overshoot.ts'
+import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {

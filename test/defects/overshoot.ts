@@ -163,48 +163,63 @@ export const OVERSHOOT: readonly Defect[] = [
     scenarios: [OVERSHOOT_RUN],
   },
   {
- name: 'moved-keys-stay-permitted',
- breaks: "an owner's permission also covers the keys that it has got since",
- edits: [{
- file: 'src/core/node/overshoot/epochs.ts',
- find: "if (left.length > 0) last.ringBeforeLeave = this.#ring",
- replace: ""}],
- scenarios: [PER_NODE_RUN],
-},
+    name: 'moved-keys-stay-permitted',
+    breaks: "an owner's permission also covers the keys that it has got since",
+    edits: [
+      {
+        file: 'src/core/node/overshoot/epochs.ts',
+        find: 'if (left.length > 0) last.ringBeforeLeave = this.#ring',
+        replace: '',
+      },
+    ],
+    scenarios: [PER_NODE_RUN],
+  },
   {
- name: 'window-total-ignored',
- breaks: "each node has its tokens, also if they add up to more than a window's count",
- edits: [{
- file: 'src/core/node/overshoot/caps.ts',
- find: "perNode * epochs.othersMaxSince(listEpoch) <= total",
- replace: "Number.isFinite(perNode)"}],
- scenarios: [PER_NODE_RUN],
-},
+    name: 'window-total-ignored',
+    breaks: "each node has its tokens, also if they add up to more than a window's count",
+    edits: [
+      {
+        file: 'src/core/node/overshoot/caps.ts',
+        find: 'perNode * epochs.othersMaxSince(listEpoch) <= total',
+        replace: 'Number.isFinite(perNode)',
+      },
+    ],
+    scenarios: [PER_NODE_RUN],
+  },
   {
- name: 'histories-not-moved',
- breaks: "a new owner gets neither the pauses nor the debt of a bucket",
- edits: [{
- file: 'src/core/node/overshoot/overshoot-sync.ts',
- find: "this.#peerOf(to)?.addHistory(history)",
- replace: ""}],
- scenarios: [PER_NODE_RUN],
-},
+    name: 'histories-not-moved',
+    breaks: 'a new owner gets neither the pauses nor the debt of a bucket',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        find: 'this.#peerOf(to)?.addHistory(history)',
+        replace: '',
+      },
+    ],
+    scenarios: [PER_NODE_RUN],
+  },
   {
- name: 'levels-not-told',
- breaks: "a busy key seems unused at other nodes",
- edits: [{
- file: 'src/core/node/overshoot/overshoot.ts',
- find: "(listed ?? UNUSED)",
- replace: "UNUSED"}],
- scenarios: [NUMBERS_RUN],
-},
+    name: 'levels-not-told',
+    breaks: 'a busy key seems unused at other nodes',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot.ts',
+        find: '(listed ?? UNUSED)',
+        replace: 'UNUSED',
+      },
+    ],
+    scenarios: [NUMBERS_RUN],
+  },
   {
- name: 'quota-hidden-by-rate',
- breaks: "an answer shows the rate although the quota has less left",
- edits: [{
- file: 'src/core/limiter/overshoot/nearness.ts',
- find: "? 1 : costMax",
- replace: "? 1 : 1"}],
- scenarios: [NUMBERS_RUN],
-},
+    name: 'quota-hidden-by-rate',
+    breaks: 'an answer shows the rate although the quota has less left',
+    edits: [
+      {
+        file: 'src/core/limiter/overshoot/nearness.ts',
+        find: '? 1 : costMax',
+        replace: '? 1 : 1',
+      },
+    ],
+    scenarios: [NUMBERS_RUN],
+  },
 ]

@@ -50,7 +50,11 @@ export function localQuota(burst: number, members: number): number {
 }
 
 /** C: the `overshoot` of a rule for a key with these limits. It is 0 where only the owner can decide. */
-export function ruleOvershoot({ overshoot }: Rule, limits: readonly LimitPolicy[], nodes: number): number {
+export function ruleOvershoot(
+  { overshoot }: Rule,
+  limits: readonly LimitPolicy[],
+  nodes: number,
+): number {
   if (overshoot === undefined || limits.some(needsOwner)) return 0
   const burst = Math.min(...limits.map((limit) => limit.burst))
   const tokens = 'tokens' in overshoot ? overshoot.tokens : (burst * overshoot.percent) / 100

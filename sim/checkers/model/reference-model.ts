@@ -292,7 +292,11 @@ export class ReferenceModel {
 
   #addKey(ruleName: string, name: string): ReferenceKey {
     const rule = this.#rules.get(ruleName)
-    const key = new ReferenceKey(rule ?? { name: ruleName, limits: [] }, name, this.#world.nodeIds.length)
+    const key = new ReferenceKey(
+      rule ?? { name: ruleName, limits: [] },
+      name,
+      this.#world.nodeIds.length,
+    )
     getOrCreate(this.#byHashHex, ruleName, () => new Map()).set(name, key)
     if (rule?.isInternal !== true) this.keys.push(key)
     return key

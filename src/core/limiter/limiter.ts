@@ -378,7 +378,8 @@ export class Limiter {
     const slots = this.slots?.table.keyCount ? this.slots : undefined
     for (const key of keys) {
       const state = this.rule(key.rule)
-      const store = by.type === 'self' && state?.hasOvershoot ? this.#shownStore(state, key) : state?.store
+      const store =
+        by.type === 'self' && state?.hasOvershoot ? this.#shownStore(state, key) : state?.store
       if (store !== undefined) writer.addRecentRows(store, key, by)
       if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
       writer.addRecentRows(slots, key, by)

@@ -27,7 +27,11 @@ function startWithOverflow() {
   const { cluster, usedUp } = started
   const { lister } = cluster.node(n1).overshoot
   for (let index = 0; index < NEAR_KEYS_MAX / NODES; index++)
-    lister.nearKeys.set({ key: { hi: index, lo: index << 12 }, rule: 'demo' }, 'near', cluster.nowMs)
+    lister.nearKeys.set(
+      { key: { hi: index, lo: index << 12 }, rule: 'demo' },
+      'near',
+      cluster.nowMs,
+    )
   expect(lister.extent).toBe('all')
   cluster.check(n1, { key: usedUp, cost: 20 })
   return started
@@ -65,7 +69,13 @@ test.each([
 ])('a scan finds %i near keys, and has room for 3: complete is %s', (count, isComplete) => {
   const { cluster, limiter, keys } = start()
   for (const key of keys.slice(0, count)) cluster.check(n1, { key, cost: 20 })
-  const list = new NearKeys({ limiter, isOwned: () => true, onChange: vi.fn(), listingOf: () => 'near', keysMax: () => 3 })
+  const list = new NearKeys({
+    limiter,
+    isOwned: () => true,
+    onChange: vi.fn(),
+    listingOf: () => 'near',
+    keysMax: () => 3,
+  })
   list.scan()
   list.tick(cluster.nowMs)
   expect([[...list.ids()].length, list.overflowMs === undefined]).toEqual([3, isComplete])

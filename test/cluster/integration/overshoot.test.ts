@@ -292,7 +292,11 @@ test.each([{ tokens: 1, isPerNode: true }, { tokens: 12 }] as const)(
     const limit = policyOf(1_000, 1_000, 1_000)
     const { cluster, key } = start(limit, { rules: [{ ...ruleWith(limit), overshoot }] })
     const [node, request] = [cluster.node(n2), { rule: 'demo', key, cost: 1 }]
-    const changes = [() => cluster.node(n3).leave(cluster.nowMs), () => cluster.kill(n3), () => cluster.start(n3)]
+    const changes = [
+      () => cluster.node(n3).leave(cluster.nowMs),
+      () => cluster.kill(n3),
+      () => cluster.start(n3),
+    ]
     for (const change of changes) {
       change()
       for (let ms = 0; ms < 1_500; ms += 50) {

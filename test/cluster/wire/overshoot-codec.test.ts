@@ -27,7 +27,13 @@ const LARGEST = {
   epoch: LARGE,
   receiverEpoch: LARGE,
   stage: 'settled',
-  reports: many(FRAME_REPORTS_MAX, { ...KEY, id: LARGE, cost: WORD, ageMs: LARGE, billingDay: LARGE }),
+  reports: many(FRAME_REPORTS_MAX, {
+    ...KEY,
+    id: LARGE,
+    cost: WORD,
+    ageMs: LARGE,
+    billingDay: LARGE,
+  }),
   completedId: LARGE,
   acknowledgedId: LARGE,
   returnedIds: many(PEER_REPORTS_MAX, LARGE),
@@ -35,9 +41,20 @@ const LARGEST = {
   nearKeys: [],
   farKeys: many(FRAME_NEAR_KEYS_MAX, LARGE),
   extent: 'earlier',
-  busyKeys: many(FRAME_BUSY_KEYS_MAX, { id: LARGE, limitsId: WORD, used: WORD - 2, freeInMs: LARGE + 1 }),
+  busyKeys: many(FRAME_BUSY_KEYS_MAX, {
+    id: LARGE,
+    limitsId: WORD,
+    used: WORD - 2,
+    freeInMs: LARGE + 1,
+  }),
   rumours: many(FRAME_NEAR_RUMOURS_MAX, { id: LARGE, ageMs: 3_000 }),
-  histories: many(FRAME_HISTORIES_MAX, { ...KEY, index: 1, atMs: LARGE, busyMs: LARGE + 2, pauses }),
+  histories: many(FRAME_HISTORIES_MAX, {
+    ...KEY,
+    index: 1,
+    atMs: LARGE,
+    busyMs: LARGE + 2,
+    pauses,
+  }),
 } satisfies OvershootSyncMessage
 
 test('the largest message of `overshoot` fits into a frame, and arrives unchanged', () => {

@@ -56,7 +56,11 @@ class Day {
     this.#random = randomStream(seed, 'day')
     this.#podsMax = Math.min(podsMax, this.#pick([6, 12, 20, 30, 60]))
     const pods = this.#between(3, this.#podsMax)
-    const withOvershoot = (rule: Rule): Rule => ({ ...rule, overshoot: { tokens: overshoot }, ...(rule !== API && { hasNoHeaders: true }) })
+    const withOvershoot = (rule: Rule): Rule => ({
+      ...rule,
+      overshoot: { tokens: overshoot },
+      ...(rule !== API && { hasNoHeaders: true }),
+    })
     const [rule, ...otherRules] =
       overshoot > 0 ? [API, PLAN, TRIAL].map(withOvershoot) : [API, PLAN]
     const demand = { rule: rule as Rule, cost: 1, allowedPerS: 10, checksPerS: 20 }

@@ -43,7 +43,10 @@ export class Judge {
 
   #mostPods(admitted: readonly SeenCheck[]): number {
     const [fromMs, untilMs] = [admitted[0]?.fromMs ?? 0, admitted.at(-1)?.untilMs ?? 0]
-    const first = Math.max(0, this.#sizes.findLastIndex(({ atMs }) => atMs <= fromMs))
+    const first = Math.max(
+      0,
+      this.#sizes.findLastIndex(({ atMs }) => atMs <= fromMs),
+    )
     return Math.max(...this.#sizes.slice(first).map((one) => (one.atMs <= untilMs ? one.pods : 1)))
   }
 

@@ -23,7 +23,10 @@ export interface Setting {
 
 export function drawSetting(podsMax: number, isPerNode: boolean, random: Random): Setting {
   const pods = randomInt(2, podsMax, random)
-  const overshoot = pick(isPerNode ? [1, 1, 2] : [1, pods - 1, pods - 1, randomInt(1, 3 * pods, random)], random)
+  const overshoot = pick(
+    isPerNode ? [1, 1, 2] : [1, pods - 1, pods - 1, randomInt(1, 3 * pods, random)],
+    random,
+  )
   const drawBurst = () => overshoot + randomInt(0, 30, random)
   const drawLimit = (): LimitPolicy => {
     const [burst, periodMs] = [drawBurst(), pick([1_000, 4_000, 12_000], random)]

@@ -81,7 +81,10 @@ test('a check of several rules waits for no node while its keys are far from the
   const { cluster, check } = await start()
   const all = [check, { rule: 'team', key: cluster.keyOf('team', 2) }]
   for (const { checks } of cluster.nodes)
-    expect(checks.check({ all })).toMatchObject({ allowed: true, each: expect.arrayContaining([expect.objectContaining({ decidedBy: 'at_once' })]) })
+    expect(checks.check({ all })).toMatchObject({
+      allowed: true,
+      each: expect.arrayContaining([expect.objectContaining({ decidedBy: 'at_once' })]),
+    })
 })
 
 test('tokens that were admitted at once return if another rule refuses the check', async () => {

@@ -64,7 +64,8 @@ export class IdleTime {
       return
     }
     // The bucket of a new key has the present time. Its counts show that it was empty before.
-    if (level === 0 && countedTokens(limit, store, row, index, nowMs) === 0) this.recordUnused(nowMs)
+    if (level === 0 && countedTokens(limit, store, row, index, nowMs) === 0)
+      this.recordUnused(nowMs)
     else this.#addPause((nowMs - levelMs) * limit.drainPerMs - level, nowMs)
   }
 
@@ -106,10 +107,12 @@ export class IdleTime {
 
   /** For each pause: how long before `nowMs` it has ended, and its length, in milliseconds. */
   export(nowMs: number): number[] {
-    return this.#pauses.slice(-PAUSES_MAX).flatMap(({ endMs, units }) => [
-      Math.max(0, Math.ceil(nowMs - endMs)),
-      Math.floor(units / this.#limit.drainPerMs),
-    ])
+    return this.#pauses
+      .slice(-PAUSES_MAX)
+      .flatMap(({ endMs, units }) => [
+        Math.max(0, Math.ceil(nowMs - endMs)),
+        Math.floor(units / this.#limit.drainPerMs),
+      ])
   }
 
   /** Takes the result of `export` at the former owner, as far as it is older than the own pauses. */
@@ -134,8 +137,7 @@ export class IdleTime {
       const usable = Math.min(pause.units, (pause.endMs - atMs) * this.#limit.drainPerMs)
       if (usable <= 0) continue
       // The part before the admission stays a pause, for an older report.
-      if (usable < pause.units)
-        pauses.splice(at++, 0, { endMs: atMs, units: pause.units - usable })
+      if (usable < pause.units) pauses.splice(at++, 0, { endMs: atMs, units: pause.units - usable })
       pause.units = Math.max(0, usable - rest)
       rest = Math.max(0, rest - usable)
       if (pause.units === 0) pauses.splice(at--, 1)

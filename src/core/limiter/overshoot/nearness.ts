@@ -48,7 +48,12 @@ export function commonStates(tables: RuleTables): readonly RuleState[] {
 }
 
 /** Whether the key would be near a limit if it had those of `state`. */
-export function isNearByCounts(state: RuleState, key: KeyHash, nowMs: number, usage = state.exactUseOf(key, nowMs)): boolean {
+export function isNearByCounts(
+  state: RuleState,
+  key: KeyHash,
+  nowMs: number,
+  usage = state.exactUseOf(key, nowMs),
+): boolean {
   return usage.some((used, index) => {
     const limit = state.store.limits[index] as Limit
     const { policy, calendar } = limit

@@ -26,7 +26,12 @@ import {
   refundInLocalMode,
   supportsLocalMode,
 } from '../local-mode.ts'
-import { NO_OVERSHOOT, type OvershootLimits, overshootLimitsOf, smallestBurst } from '../overshoot/overshoot-limits.ts'
+import {
+  NO_OVERSHOOT,
+  type OvershootLimits,
+  overshootLimitsOf,
+  smallestBurst,
+} from '../overshoot/overshoot-limits.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import { SELF } from '../store/actor-table.ts'
 import { removeExpired } from '../store/expiry.ts'

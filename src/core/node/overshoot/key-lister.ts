@@ -144,7 +144,9 @@ export class KeyLister {
     const [tables, named] = [limiter.tablesOf(rule), limiter.rule(rule)]
     if (tables === undefined) return undefined
     tables.completeCopy(key, nowMs)
-    const state = named?.isDeciding(key) ? named : commonStates(tables).find((one) => one.isDeciding(key))
+    const state = named?.isDeciding(key)
+      ? named
+      : commonStates(tables).find((one) => one.isDeciding(key))
     const store = state?.presentStore(key)
     if (state && store) return this.#listingOf(state, store, key, nowMs)
     const states = commonStates(tables).concat(tables.stateOf(key) ?? [])

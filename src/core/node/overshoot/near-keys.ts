@@ -76,7 +76,8 @@ export class NearKeys {
   set({ key, rule }: KeyOfRule, listing: Listing | undefined, nowMs: number): void {
     const id = keyId(key)
     const known = this.#keys.get(id)
-    if (known?.listing === listing || (known && (known.isPinned || nowMs < known.keptUntilMs))) return
+    if (known?.listing === listing || (known && (known.isPinned || nowMs < known.keptUntilMs)))
+      return
     if (known === undefined && this.#keys.size >= this.#options.keysMax()) {
       this.overflowMs ??= nowMs
       return

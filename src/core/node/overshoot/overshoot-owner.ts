@@ -103,7 +103,10 @@ export class OvershootOwner {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
     if (row === NO_ROW) return undefined
     decideFromNowOn(store, row, nowMs)
-    store.overshoot = overshootAmong(overshootLimits, otherNodes(this.#dependencies.replica.membership))
+    store.overshoot = overshootAmong(
+      overshootLimits,
+      otherNodes(this.#dependencies.replica.membership),
+    )
     const idleTimes = this.#idleTimes.of(rule.name, store, key, nowMs)
     for (let index = 0; index < idleTimes.length; index++) {
       idleTimes[index]?.record(store, row, index, nowMs)
@@ -132,7 +135,8 @@ export class OvershootOwner {
     const level = (atMs + busyMs - nowMs) * limit.drainPerMs
     if (level <= 0) return
     time?.onRaised(level, nowMs)
-    if (level <= (state.exactUseOf(key, nowMs)[index] ?? 0) * limit.tokenUnits + limit.drainPerMs) return
+    if (level <= (state.exactUseOf(key, nowMs)[index] ?? 0) * limit.tokenUnits + limit.drainPerMs)
+      return
     const store = state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, nowMs)
     if (use === undefined) return

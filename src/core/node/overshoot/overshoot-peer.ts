@@ -249,6 +249,11 @@ export class OvershootPeer {
 
   hasNewState({ epoch, stage, extent }: OwnState): boolean {
     const last = this.#sent
-    return last?.receiverEpoch !== this.epoch || last.epoch !== epoch || last.stage !== stage || last.extent !== extent
+    return (
+      last?.receiverEpoch !== this.epoch ||
+      last.epoch !== epoch ||
+      last.stage !== stage ||
+      last.extent !== extent
+    )
   }
 }

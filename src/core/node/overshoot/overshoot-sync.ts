@@ -196,7 +196,12 @@ export class OvershootSync {
     for (const outbound of others) {
       if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs)) {
         const isRound = outbound.message.type === 'heartbeat'
-        this.#write(outbound.to, messages, nowMs, isRound ? this.#lister.rumours.due(nowMs) : NO_RUMOURS)
+        this.#write(
+          outbound.to,
+          messages,
+          nowMs,
+          isRound ? this.#lister.rumours.due(nowMs) : NO_RUMOURS,
+        )
       }
       messages.push(outbound)
     }
@@ -217,7 +222,8 @@ export class OvershootSync {
     if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
       return false
     if (message.type === 'ownership-transfer') return message.members.length > 0
-    if (message.type === 'gossip' || message.type === 'digest') return peer === undefined || peer.hasNewState(this.#own)
+    if (message.type === 'gossip' || message.type === 'digest')
+      return peer === undefined || peer.hasNewState(this.#own)
     if (message.type !== 'forward' && message.type !== 'reply') return message.type === 'heartbeat'
     if (peer === undefined || peer.awaitsMessage(this.#own)) return true
     return (
@@ -272,7 +278,8 @@ export class OvershootSync {
   /** Call it before the epoch or a permission is read: the members or the rules may have changed. */
   followChanges(nowMs: number): void {
     const { epochs } = this
-    if (!epochs.isPresent(this.#replica.membership.placement, this.rules ?? 0)) this.#beginEpoch(nowMs)
+    if (!epochs.isPresent(this.#replica.membership.placement, this.rules ?? 0))
+      this.#beginEpoch(nowMs)
     const [stage, { extent }] = [this.#stage, this.#lister]
     if (stage !== this.#own.stage || extent !== this.#own.extent)
       this.#own = { ...this.#own, stage, extent }

@@ -111,7 +111,9 @@ export class Overshoot {
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
     if (owner === undefined) return false
     const hasOwnLimits = request.limits !== undefined
-    return typeof this.#decide({ state, key, cost, owner, hasOwnLimits, account }, nowMs) !== 'string'
+    return (
+      typeof this.#decide({ state, key, cost, owner, hasOwnLimits, account }, nowMs) !== 'string'
+    )
   }
 
   /** Returns the admission, or why the owner has to decide. Takes no tokens. */
@@ -135,7 +137,8 @@ export class Overshoot {
     if (source === 'list' && !peer.tellsLevels) return 'headers'
 
     const listing = peer.listings.get(id)
-    if (listing === 'near' || this.lister.rumours.isListedAfter(id, peer.heardMs)) return 'near_limit'
+    if (listing === 'near' || this.lister.rumours.isListedAfter(id, peer.heardMs))
+      return 'near_limit'
     const tokens = (sync.held.of(id)?.tokens ?? 0) + cost
     if (tokens > cap || peer.outgoing.size >= PEER_REPORTS_MAX) return 'cap'
     const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
@@ -154,7 +157,13 @@ export class Overshoot {
     const [limit, day] = [shownLimit(state), account?.billingDay]
     const held = this.sync.held.of(keyId(key))
     if (source === 'owner')
-      return levelAfter(limit, UNUSED, mostUsedTokens(state, (held?.tokens ?? 0) + cost), day, nowMs)
+      return levelAfter(
+        limit,
+        UNUSED,
+        mostUsedTokens(state, (held?.tokens ?? 0) + cost),
+        day,
+        nowMs,
+      )
     let level = source === 'counts' ? levelByCounts(state, key, day, nowMs) : (listed ?? UNUSED)
     if (held && (limit.drainPerMs > 0 || nowMs < periodEndMs(limit, day, held.sinceMs)))
       level = levelAfter(limit, level, held.tokens, day, held.sinceMs)
@@ -165,7 +174,8 @@ export class Overshoot {
     const { state, key } = check
     const decided = this.#decidedLimits.get(keyId(key))
     if (decided === undefined) return this.#hasCommonLimits(check)
-    const isKept = decided.listings === listings && this.sync.epochs.keptOwnerSince(decided.epoch, key.hi)
+    const isKept =
+      decided.listings === listings && this.sync.epochs.keptOwnerSince(decided.epoch, key.hi)
     return isKept && decided.name === state.rule.name
   }
 
