@@ -10,6 +10,9 @@ export interface TrafficSample {
   readonly refused: number
   readonly degraded: number
   readonly partitioned: number
+  readonly bounded: number
+  /** Bounded answers that have waited for no other node. */
+  readonly atOnce: number
   /** The largest of the nodes. */
   readonly overshootBound: number
 }
@@ -19,6 +22,8 @@ const NOTHING: TrafficSample = {
   refused: 0,
   degraded: 0,
   partitioned: 0,
+  bounded: 0,
+  atOnce: 0,
   overshootBound: 0,
 }
 
@@ -82,6 +87,8 @@ export class TrafficHistory {
         refused: refused[index] ?? 0,
         degraded: degraded[index] ?? 0,
         partitioned: partitioned[index] ?? 0,
+        bounded: recent.bounded?.[index] ?? 0,
+        atOnce: recent.atOnce?.[index] ?? 0,
         overshootBound: overshootBound[index] ?? 0,
       })
     }
@@ -95,6 +102,8 @@ export function sum(one: TrafficSample, other: TrafficSample): TrafficSample {
     refused: one.refused + other.refused,
     degraded: one.degraded + other.degraded,
     partitioned: one.partitioned + other.partitioned,
+    bounded: one.bounded + other.bounded,
+    atOnce: one.atOnce + other.atOnce,
     overshootBound: Math.max(one.overshootBound, other.overshootBound),
   }
 }

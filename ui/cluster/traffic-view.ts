@@ -76,32 +76,33 @@ function niceMaximum(value: number): number {
 }
 
 function showAccuracy(sample: TrafficSample): void {
-  const { isExact, exactShare, inexactAnswers, overshootBound } = accuracyOf(sample)
-  setText(byId('exact-share'), exactShare)
+  const { hasFault, shareLabel, share, inexactAnswers, overshootBound } = accuracyOf(sample)
+  setText(byId('answer-share-label'), shareLabel)
+  setText(byId('answer-share'), share)
   setText(byId('inexact-answers'), inexactAnswers)
   setText(byId('overshoot-bound'), overshootBound)
-  byId('accuracy').classList.toggle('inexact', !isExact)
+  byId('accuracy').classList.toggle('inexact', hasFault)
 }
 
 /** How exact the answers of some time were, as texts. */
 interface Accuracy {
-  readonly isExact: boolean
-  readonly exactShare: string
-  /** Only these can admit more than a limit. */
+  readonly hasFault: boolean
+  readonly shareLabel: string
+  readonly share: string
+  /** Only these can admit more than their rule permits. */
   readonly inexactAnswers: string
   readonly overshootBound: string
 }
 
-export function accuracyOf({
-  answers,
-  degraded,
-  partitioned,
-  overshootBound,
-}: TrafficSample): Accuracy {
+/** A rule with `overshoot` gives up exactness to answer at once, so the share says how often it does. */
+export function accuracyOf(sample: TrafficSample): Accuracy {
+  const { answers, degraded, partitioned, bounded, atOnce, overshootBound } = sample
   const inexact = degraded + partitioned
+  const exactShare = answers === 0 ? '–' : percent((answers - inexact) / answers)
   return {
-    isExact: inexact === 0,
-    exactShare: answers === 0 ? '–' : percent((answers - inexact) / answers),
+    hasFault: inexact > 0,
+    shareLabel: bounded > 0 ? 'answered at once, with overshoot' : 'exact answers',
+    share: bounded > 0 ? percent(atOnce / bounded) : exactShare,
     inexactAnswers: wholeNumber(inexact),
     overshootBound: wholeNumber(Math.ceil(overshootBound)),
   }

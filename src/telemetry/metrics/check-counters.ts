@@ -92,6 +92,14 @@ export class RuleCounters {
     return performance.now() - this.#overshootAtMs > OVERSHOOT_SHOWN_MS ? 0 : this.#overshootBound
   }
 
+  /** The checks that have got an answer. */
+  get answers(): number {
+    let sum = 0
+    for (const { allowed, shadowed, denied } of this.strategies.values())
+      sum += Object.values(denied).reduce((a, b) => a + b, allowed + shadowed)
+    return sum
+  }
+
   countInexact(consistency: Inexactness, overshootBound: number): void {
     this.inexact[consistency]++
     this.#overshootBound = Math.max(this.overshootBound, overshootBound)
@@ -204,11 +212,12 @@ export class CheckCounters {
     if (counters !== undefined) counters.adjustments[label]++
   }
 
-  #countRecent({ allowed, consistency, overshootBound }: RuleAnswer): void {
+  #countRecent(answer: RuleAnswer): void {
+    const { allowed, consistency, overshootBound, each } = answer
     const { present } = this.recentAnswers
     present.answers++
     if (!allowed) present.refused++
-    if (consistency === 'bounded') return
+    if (consistency === 'bounded' && !(each?.some(hasWaited) ?? hasWaited(answer))) present.atOnce++
     if (consistency !== 'exact') present[consistency]++
     present.overshootBound = Math.max(present.overshootBound, overshootBound)
   }
@@ -243,6 +252,10 @@ export class CheckCounters {
     const limitCounters = isCounted ? this.#byLimit.get(counter) : undefined
     return limitCounters?.[limitIndex] ?? this.#rules.get(rule)?.uncounted
   }
+}
+
+function hasWaited({ decidedBy, owner, node }: RuleAnswer): boolean {
+  return decidedBy === 'owner' && owner !== node
 }
 
 function countAnswer(

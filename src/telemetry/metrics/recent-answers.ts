@@ -16,6 +16,10 @@ export interface AnswersPerSecond {
   readonly partitioned: readonly number[]
   /** The largest bound of the overshoot, in tokens. */
   readonly overshootBound: readonly number[]
+  /** Answers within the `overshoot` of their rule. Nodes of 0.6.0 lack this list and the next. */
+  readonly bounded?: readonly number[]
+  /** Bounded answers that have waited for no other node. */
+  readonly atOnce?: readonly number[]
 }
 
 /** The figures of one second, plus the requests that were refused because of overload. */
@@ -26,7 +30,16 @@ interface AnswersOfSecond
 }
 
 function noAnswers(): AnswersOfSecond {
-  return { answers: 0, refused: 0, degraded: 0, partitioned: 0, overshootBound: 0, overloaded: 0 }
+  return {
+    answers: 0,
+    refused: 0,
+    degraded: 0,
+    partitioned: 0,
+    overshootBound: 0,
+    bounded: 0,
+    atOnce: 0,
+    overloaded: 0,
+  }
 }
 
 /** The answers of the last minutes by second. */
@@ -72,6 +85,8 @@ export class RecentAnswers {
       degraded: past.map(({ degraded }) => degraded),
       partitioned: past.map(({ partitioned }) => partitioned),
       overshootBound: past.map(({ overshootBound }) => overshootBound),
+      bounded: past.map(({ bounded }) => bounded),
+      atOnce: past.map(({ atOnce }) => atOnce),
     }
   }
 }

@@ -31,6 +31,8 @@ test('answers are counted by second, and the present second is not shown yet', (
     degraded: [0, 1],
     partitioned: [0, 1],
     overshootBound: [0, 7],
+    bounded: [0, 0],
+    atOnce: [0, 0],
   })
 })
 
@@ -68,3 +70,17 @@ test('checks to which no limit applies count as exact', () => {
   recent.tick(11_000)
   expect(recent.last(1)).toMatchObject({ answers: [1], degraded: [0], partitioned: [0] })
 })
+
+test.each([
+  ['at_once', 'n2', 1],
+  ['cache', 'n2', 1],
+  ['owner', 'n1', 1],
+  ['owner', 'n2', 0],
+] as const)(
+  'a bounded answer by %s for a key of %s counts %i at once',
+  (decidedBy, owner, atOnce) => {
+    const { recent, count } = counting()
+    count({ consistency: 'bounded', overshootBound: 2, decidedBy, owner })
+    expect(recent.present).toMatchObject({ bounded: 1, atOnce, overshootBound: 2, degraded: 0 })
+  },
+)

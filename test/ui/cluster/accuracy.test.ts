@@ -1,16 +1,44 @@
 import { expect, test } from 'vitest'
+import { sum, TrafficHistory } from '../../../ui/cluster/traffic-history.ts'
 import { accuracyOf } from '../../../ui/cluster/traffic-view.ts'
+import { recent } from './overviews.ts'
 
-const EXACT = { answers: 1_000, refused: 10, degraded: 0, partitioned: 0, overshootBound: 0 }
+const EXACT = {
+  answers: 1_000,
+  refused: 10,
+  degraded: 0,
+  partitioned: 0,
+  bounded: 0,
+  atOnce: 0,
+  overshootBound: 0,
+}
 
 test('answers that may exceed a limit are counted, whatever the reason is', () => {
-  expect(accuracyOf(EXACT)).toMatchObject({ exactShare: '100\u00a0%', inexactAnswers: '0' })
+  expect(accuracyOf(EXACT)).toMatchObject({ share: '100\u00a0%', inexactAnswers: '0' })
   expect(accuracyOf({ ...EXACT, partitioned: 2, overshootBound: 59.5 })).toEqual({
-    isExact: false,
-    exactShare: '99.8\u00a0%',
+    hasFault: true,
+    shareLabel: 'exact answers',
+    share: '99.8\u00a0%',
     inexactAnswers: '2',
     overshootBound: '60',
   })
   expect(accuracyOf({ ...EXACT, degraded: 3, partitioned: 2 }).inexactAnswers).toBe('5')
-  expect(accuracyOf({ ...EXACT, answers: 0 }).exactShare).toBe('–')
+  expect(accuracyOf({ ...EXACT, answers: 0 }).share).toBe('–')
+})
+
+test('bounded answers show their bound and the share at once, also beside a node of 0.6.0', () => {
+  const old = recent(10, [100])
+  const current = { ...old, bounded: [80], atOnce: [60], overshootBound: [11] }
+  const report = { lagMs: 0, partition: { reached: 2, members: 2 }, admin: null }
+  const history = new TrafficHistory()
+  history.add(
+    [old, current].map((one, at) => ({ id: `${at}`, report: { ...report, recent: one } })),
+  )
+  expect(accuracyOf(history.last(60).reduce(sum))).toEqual({
+    hasFault: false,
+    shareLabel: 'answered at once, with overshoot',
+    share: expect.stringMatching(/^75\b/),
+    inexactAnswers: '0',
+    overshootBound: '11',
+  })
 })

@@ -30,6 +30,8 @@ const Recent = Type.Object({
   degraded: perSecond('those that a fallback decided, because the owner could not be reached'),
   partitioned: perSecond('those decided while members that may be alive could not be reached'),
   overshootBound: perSecond('the largest bound of the overshoot, in tokens'),
+  bounded: Type.Optional(perSecond('the answers within the overshoot of their rule')),
+  atOnce: Type.Optional(perSecond('the bounded answers that have waited for no other node')),
 })
 const Report = Type.Object({
   lagMs: Type.Number({ description: 'the largest delay of a tick in the last seconds' }),
