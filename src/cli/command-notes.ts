@@ -131,6 +131,9 @@ advice as mend. A check does not pass when:
   overload    requests were refused with 503 in the last minute
   proxies     a rule uses addresses, and a proxy that is not trusted has
               forwarded one in the last 5 minutes
+  overshoot   in the last two minutes, this node has forwarded most checks of a
+              rule with overshoot, or an owner had too many keys near their
+              limits. This is only advice, too
   partition   this side of a possible split has only a share of the limits
   copies      keys may have lost their counts: as many members as a key has
               copies have ended within 10 s without a hand-over, and not all in

@@ -6,6 +6,7 @@ import type { RuleBook } from '../rules/book/rule-book.ts'
 import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { KeyUsage, UsageRequest } from '../rules/evaluation/usage.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
+import type { RuleForwards } from '../telemetry/metrics/overshoot-metrics.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
@@ -208,6 +209,8 @@ export interface NodeStatus extends Readiness {
    * Otherwise absent. Only the admin listener has it.
    */
   readonly restartsAlone?: boolean
+  /** For each rule with `overshoot`, in the last one to two minutes. Absent if there is none. */
+  readonly overshootForwards?: readonly RuleForwards[]
   /** The names of the rules whose keys regions should divide. Absent if there are none. */
   readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */

@@ -3,6 +3,7 @@ import type { Discovery, Transport } from '../../cluster/transport.ts'
 import type { Node } from '../core/node/node.ts'
 import type { RuleBook } from '../rules/book/rule-book.ts'
 import { registerGauges } from '../telemetry/metrics/gauges.ts'
+import { registerOvershootMetrics } from '../telemetry/metrics/overshoot-metrics.ts'
 import type { Recorders } from '../telemetry/open-recorders.ts'
 import { ClusterAdmin } from './cluster/cluster-admin.ts'
 import { ClusterQueries } from './cluster/cluster-queries.ts'
@@ -49,17 +50,27 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
   const { metrics, tracing, timeline } = recorders
   const queries = new ClusterQueries(core.replica, transport)
   const driver = new Driver({ core, book, clock, metrics, log, transport, queries, tracing })
+  const status = new Status({
+    driver,
+    metrics,
+    timeline,
+    joinProblems,
+    requiresJoin,
+    waitsForSeeds,
+  })
   driver.onClusterEvent((event) => timeline.onClusterEvent(event, driver.timeMs()))
   driver.onTick((nowMs) => {
     recorders.tick(nowMs)
+    status.overshootForwards.tick(nowMs)
     joinProblems.tick(core.replica.membership, nowMs)
     const { ring, placement } = core.replica.membership
     if (nowMs - ring.changedMs > RING_CALM_MS) placement.owner(0)
   })
   registerGauges(metrics.registry, createGaugeSource(driver))
+  registerOvershootMetrics(metrics.registry, () => status.overshootForwards.totals())
   return {
     driver,
-    status: new Status({ driver, metrics, timeline, joinProblems, requiresJoin, waitsForSeeds }),
+    status,
     clusterAdmin: new ClusterAdmin(driver, discovery, log),
     queries,
   }

@@ -5,6 +5,7 @@ import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import { conditionOf, isSafeToForget, seesSplit } from '../overview/member-condition.ts'
 import { checkKeyring } from './keyring-check.ts'
+import { checkOvershoot } from './overshoot-check.ts'
 import { checkCapacities, checkRegions } from './region-checks.ts'
 
 /**
@@ -68,6 +69,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['event-loop', checkEventLoop],
   ['overload', checkOverload],
   ['proxies', checkProxies],
+  ['overshoot', checkOvershoot],
   ['partition', checkPartition],
   ['copies', checkCopies],
   ['gossip', checkGossipSettings],
@@ -86,7 +88,7 @@ const OWN_CHECKS = ['reload', 'seeds', 'keys', 'event-loop', 'overload', 'proxie
  * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each
  * new check that a working cluster may not pass belongs here.
  */
-export const ADVISORY_CHECKS: readonly string[] = ['seeds']
+export const ADVISORY_CHECKS: readonly string[] = ['seeds', 'overshoot']
 
 /** Whether the checks find nothing but advice, on this node and on the others. */
 export function isHealthy(status: NodeStatus): boolean {

@@ -10,6 +10,7 @@ import type { Limiter } from '../../core/limiter/limiter.ts'
 import { ruleOfSharedTable } from '../../core/limiter/tables/shared-table.ts'
 import type { Node } from '../../core/node/node.ts'
 import { ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { RuleForwards } from '../../telemetry/metrics/overshoot-metrics.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
 import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
@@ -23,6 +24,7 @@ export interface EdgeStatus extends Readiness {
   readonly joinProblems: readonly JoinProblem[]
   readonly overloaded: number
   readonly untrustedProxies: readonly string[]
+  readonly overshootForwards: readonly RuleForwards[]
   readonly missing: readonly MissingMember[]
 }
 
@@ -55,6 +57,7 @@ export function nodeStatus(
     joinProblems: edge.joinProblems,
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
+    ...(edge.overshootForwards.length > 0 && { overshootForwards: edge.overshootForwards }),
     missing: edge.missing,
     isLarge: replica.membership.mode.isLarge,
     ...(lostCopies.length > 0 && { lostCopies }),

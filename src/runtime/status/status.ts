@@ -12,6 +12,7 @@ import type { ClusterStatus, KeyInspection, NodeStatus, Readiness } from '../nod
 import { clusterStatus } from './cluster-status.ts'
 import { inspectKeyOfRule } from './key-inspection.ts'
 import { nodeStatus } from './node-status.ts'
+import { OvershootForwards } from './overshoot-forwards.ts'
 
 export interface StatusDependencies {
   readonly driver: Driver
@@ -26,6 +27,7 @@ export interface StatusDependencies {
 
 /** What a node knows about itself, its rules and its cluster. It asks no other node. */
 export class Status {
+  readonly overshootForwards: OvershootForwards
   readonly #dependencies: StatusDependencies
   readonly #driver: Driver
   #rulesError: string | null = null
@@ -33,6 +35,7 @@ export class Status {
   constructor(dependencies: StatusDependencies) {
     this.#dependencies = dependencies
     this.#driver = dependencies.driver
+    this.overshootForwards = new OvershootForwards(this.#driver, dependencies.metrics.checks)
   }
 
   get name(): string {
@@ -91,6 +94,7 @@ export class Status {
       untrustedProxies: driver.book.definitions.some(usesAddress)
         ? metrics.checks.recentAnswers.untrustedProxies
         : [],
+      overshootForwards: this.overshootForwards.recent(),
       missing: timeline.missing,
     }
     return nodeStatus(driver.core, own, driver.timeMs())

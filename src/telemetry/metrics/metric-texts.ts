@@ -10,6 +10,8 @@ export const METRIC_TEXTS = {
   rate_limiter_inexact_answers_total: 'Number of answers that may admit more than the limit.',
   rate_limiter_overshoot_bound_tokens:
     'Tokens that may have been admitted above the limit of a key in the last minute.',
+  rate_limiter_overshoot_forwards_total:
+    'Number of checks that were forwarded to an owner, although their rule has an overshoot.',
   rate_limiter_region_checks_total:
     'Number of checks, by whether they had to wait for another region. A fallback for an owner in another region counts as elsewhere.',
   rate_limiter_keys: 'Number of keys in the tables.',

@@ -8,6 +8,10 @@ import {
 } from '../../../src/insight/health/doctor-checks.ts'
 import type { MemberReport, NodeStatus } from '../../../src/runtime/node-api.ts'
 
+const forwards = (forwarded: Record<string, number>) => ({
+  overshootForwards: [{ rule: 'api', checks: 100, forwarded }],
+})
+
 const SETTINGS = { rules: 'abc', gossipIntervalMs: 500, fanout: 3 }
 const SELF: MemberReport = {
   id: 'id-1',
@@ -88,6 +92,14 @@ const PROBLEMS: [
     both({ region: 'us' }, { region: 'US' }),
   ],
   ['copies', 'warn', 'were full: a, b, c', { lostCopies: ['a', 'b', 'c'] }],
+  [
+    'overshoot',
+    'warn',
+    'forwards 60 % of its checks, mainly because a key takes more',
+    forwards({ change: 20, cap: 40 }),
+  ],
+  ['overshoot', 'warn', 'too many keys near their limits', forwards({ overflow: 1 })],
+  ['overshoot', 'warn', 'because of "later"', forwards({ later: 99 })],
   ['proxies', 'warn', 'from 10.0.0.5 are', { untrustedProxies: ['::ffff:10.0.0.5'] }],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
@@ -231,7 +243,7 @@ describe('the checks of weir doctor', () => {
     expect(found).toEqual([
       { check, result, detail: expect.stringContaining(detail), mend: expect.any(String) },
     ])
-    expect(isHealthy({ ...HEALTHY, ...change })).toBe(check === 'seeds')
+    expect(isHealthy({ ...HEALTHY, ...change })).toBe(['seeds', 'overshoot'].includes(check))
   })
 
   it.each([

@@ -70,6 +70,13 @@ export const StatusBody = Type.Object({
   isLarge: Type.Optional(Type.Boolean()),
   lostCopies: optionalList(Type.String()),
   restartsAlone: Type.Optional(Type.Boolean()),
+  overshootForwards: optionalList(
+    Type.Object({
+      rule: Type.String(),
+      checks: Type.Integer(),
+      forwarded: Type.Record(Type.String(), Type.Integer()),
+    }),
+  ),
   untrustedProxies: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),

@@ -108,7 +108,7 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     rule: 'empty if no rule applies',
     limit: 'the burst of the limit with the fewest tokens left; 4294967295 if nothing is counted',
     remaining:
-      'whole tokens of that limit that can be taken now; in a split, on this side. From the cache it is up to half a second old, and with at_once a low estimate',
+      'whole tokens of that limit that can be taken now; in a split, on this side. From the cache it is up to half a second old, and with at_once it may lack the latest checks',
     retryAfterMs:
       '0 if allowed, else the time until all limits allow the same check. With partition_share at most 2 s, because the split may end at any moment',
     resetMs: 'the time until the whole burst is available, if no more tokens are taken',
@@ -168,6 +168,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     lostCopies: 'members that ended together, and may have had all copies of some keys',
     restartsAlone:
       'the node has peers, but neither a dataDir nor a seed that leads to another node',
+    overshootForwards:
+      'for each rule with overshoot: its checks in the last one to two minutes, and those that were forwarded, by reason',
     overloaded: 'requests refused with 503 in the last minute',
     untrustedProxies:
       'up to five peers whose forwarded client addresses were ignored in the last 5 minutes',

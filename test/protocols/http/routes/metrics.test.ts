@@ -9,6 +9,7 @@ import { registerComparisonMetrics } from '../../../../src/telemetry/metrics/com
 import type { GaugeSource } from '../../../../src/telemetry/metrics/gauges.ts'
 import { registerGauges } from '../../../../src/telemetry/metrics/gauges.ts'
 import { createMetrics, type Metrics } from '../../../../src/telemetry/metrics/metrics.ts'
+import { registerOvershootMetrics } from '../../../../src/telemetry/metrics/overshoot-metrics.ts'
 import { registerUnusedQuotas } from '../../../../src/telemetry/metrics/quota-metrics.ts'
 import { registerRolloutMetrics } from '../../../../src/telemetry/metrics/rollout-metrics.ts'
 import { buildServers, postCheck, RULES } from '../../../support/http/http-servers.ts'
@@ -109,6 +110,9 @@ describe('the reference of metrics', () => {
       { rule: 'per-user', percent: 70, wantedPercent: 70 },
     ])
     registerUnusedQuotas(metrics.registry, () => [{ rule: 'per-user', rate: 2, allowed: 1 }])
+    registerOvershootMetrics(metrics.registry, () => [
+      { rule: 'per-user', checks: 1, forwarded: { cap: 1 } },
+    ])
     metrics.quotas.countRequests('per-user', 1, 0)
     const exported = (await registry.getMetricsAsJSON()).map(({ name, type, values }) => {
       const labels = new Set(values.flatMap((value) => Object.keys(value.labels)))

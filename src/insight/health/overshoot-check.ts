@@ -1,0 +1,88 @@
+import type { ForwardReason } from '../../core/node/overshoot/forward-reasons.ts'
+import type { NodeStatus } from '../../runtime/node-api.ts'
+import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
+import type { RuleForwards } from '../../telemetry/metrics/overshoot-metrics.ts'
+
+/** Fewer checks say little about a rule. */
+const CHECKS_MIN = 20
+
+interface Explanation {
+  readonly cause: string
+  readonly remedy: string
+}
+
+const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
+  request: {
+    cause: 'they ask for usage, reserve tokens, may wait or cost 0',
+    remedy:
+      'ask for usage only where you show it; most stores and the option "count" of the middleware always ask the owner',
+  },
+  headers: {
+    cause: 'only the owner knows the numbers for their headers',
+    remedy:
+      'add a limit per second or minute with a smaller burst, or set "headers: none"; if nodes of 0.6.0 remain, finish the upgrade',
+  },
+  overflow: {
+    cause: 'an owner has too many keys near their limits to list them',
+    remedy: 'remove overshoot from rules whose keys are usually near their limits',
+  },
+  change: {
+    cause: 'the members or the rules have changed',
+    remedy: 'give all nodes the same rules, and write the overshoot for each node, such as 1/node',
+  },
+  near_limit: {
+    cause: 'their keys are near a limit',
+    remedy: '"weir top" shows these keys: raise their limits, or accept that owners decide them',
+  },
+  cap: {
+    cause: 'a key takes more tokens at this node than the overshoot gives it',
+    remedy: 'raise the overshoot: 8 parallel checks of a key at one node need 8/node',
+  },
+  key_limits: {
+    cause: 'their keys have individual limits that the owner has to see first',
+    remedy: 'use tiers for limits that many keys share',
+  },
+  partition: {
+    cause: 'this side of a split has only a share of the limits',
+    remedy: 'fix the network',
+  },
+}
+
+/**
+ * Says why rules with `overshoot` still wait for owners. A node does not report this to the others,
+ * because the doctor of 0.6.0 would take the advice for a fault.
+ */
+export function checkOvershoot({
+  overshootForwards = [],
+}: NodeStatus): Omit<DoctorResult, 'check'> {
+  const findings = overshootForwards.flatMap(findingsOf)
+  if (findings.length === 0)
+    return { result: 'pass', detail: 'no rule with overshoot forwards most of its checks' }
+  return {
+    result: 'warn',
+    detail: findings.map(({ text }) => text).join('; '),
+    mend: [...new Set(findings.map(({ remedy }) => remedy))].join('; '),
+  }
+}
+
+function findingsOf({ rule, checks, forwarded }: RuleForwards) {
+  const finding = (reason: string, amount: string) => {
+    const { cause, remedy } = explain(reason)
+    return { text: `rule ${rule} forwards ${amount} because ${cause}`, remedy }
+  }
+  const { overflow = 0 } = forwarded
+  const ofOverflow = overflow > 0 ? [finding('overflow', 'checks')] : []
+  const counts = Object.entries(forwarded)
+  const total = counts.reduce((sum, [, count]) => sum + count, 0)
+  if (checks < CHECKS_MIN || total <= checks / 2) return ofOverflow
+  const [main] = counts.reduce((a, b) => (b[1] > a[1] ? b : a))
+  // A check under several rules can ask an owner twice.
+  const percent = Math.min(100, Math.round((100 * total) / checks))
+  const ofMain = finding(main, `${percent} % of its checks, mainly`)
+  return main === 'overflow' ? [ofMain] : [ofMain, ...ofOverflow]
+}
+
+function explain(reason: string): Explanation {
+  if (Object.hasOwn(EXPLANATIONS, reason)) return EXPLANATIONS[reason as ForwardReason]
+  return { cause: `of "${reason}"`, remedy: 'run "weir doctor" of the release that the node has' }
+}
