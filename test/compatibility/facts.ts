@@ -4,9 +4,13 @@ import { exportedNames, libraryFacts } from './library-facts.ts'
 /** The facts of a list that users depend on. Some have a size, which can grow but not shrink. */
 type Facts = ReadonlyMap<string, number>
 
-/** Patterns that now accept more: rates can be 0. */
+/** Patterns that now accept more: rates can be 0, and an overshoot can be for each node. */
 function withWiderPatterns(lines: readonly string[]): string[] {
-  return lines.map((line) => line.replace('"^([1-9][0-9]*)/', '"^(0|[1-9][0-9]*)/'))
+  return lines.map((line) =>
+    line
+      .replace('"^([1-9][0-9]*)/', '"^(0|[1-9][0-9]*)/')
+      .replace(/(\.overshoot: .*"\^)(.*%)(\$")/, '$1($2|[0-9]{1,9} ?/ ?node)$3'),
+  )
 }
 
 /** The default of `leases` is neither value since automatic leases exist. */

@@ -134,6 +134,10 @@ function scalarHint(
   return hint.startsWith('(known') ? '' : ` ${hint}`
 }
 
+/** An amount for each node, such as `0.5/node` or `1 per pod`. */
+const PER_NODE =
+  /^(\d{0,9}\.?\d{1,9}) ?(?:\/|per) ?(?:node|pod|sidecar|instance|replica|server)s?$/i
+
 /** Other notations of a text, of which one may be valid. The last ones are for paths. */
 function corrections(text: string): readonly string[] {
   const withoutOrigin = text.replace(/^(?:[a-z]+:\/\/[^/]*|\^)/i, '')
@@ -142,6 +146,7 @@ function corrections(text: string): readonly string[] {
     text.toLowerCase(),
     text.toUpperCase(),
     text.replace(/\s/g, ''),
+    text.replace(PER_NODE, (_, amount) => `${Math.ceil(Number(amount))}/node`),
     withoutOrigin === text ? withSlash : withoutOrigin,
   ]
 }

@@ -1,4 +1,5 @@
 import { type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import { smallestBurst } from '../../core/limiter/overshoot/overshoot-limits.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import { isShortFirstHit } from '../../core/limiter/tables/rule-state.ts'
 import {
@@ -137,7 +138,7 @@ function warnAboutDrain(
   return []
 }
 
-/** An overshoot may be meant for the largest tier, so it gets a warning only if it suits no key. */
+/** Judges each tier. An override is an exception, so a small burst of it gets no warning. */
 function warnAboutOvershoot(
   path: Path,
   rule: RuleDefinition,
@@ -145,26 +146,48 @@ function warnAboutOvershoot(
 ): UnlocatedError[] {
   const overshoot = overshootOf(rule)
   if (overshoot === undefined || rule.limitsFromRequest || rule.mode === 'off') return []
-  let burst = 0
-  for (const limits of limitSetsOf(rule, definition)) {
-    if (typeof limits !== 'object') continue
-    if (limits.some(isShortFirstHit)) {
-      const message =
-        'overshoot has no effect for keys with a first-hit window below a minute, which can end before its owner learns that it has opened: choose a longer or an aligned window, or remove overshoot'
-      return [{ path, at: 'value', code: 'overshoot_unused', message }]
-    }
-    burst = Math.max(burst, Math.min(...limits.map((one) => one.burst)))
+  const warning = (code: UnlocatedError['code'], message: string): UnlocatedError[] => [
+    { path, at: 'value', code, message },
+  ]
+  const sets = limitSetsOf(rule, definition).filter((limits) => typeof limits === 'object')
+  if (sets.some((limits) => limits.some(isShortFirstHit))) {
+    const message =
+      'overshoot has no effect for keys with a first-hit window below a minute, which can end before its owner learns that it has opened: choose a longer or an aligned window, or remove overshoot'
+    return warning('overshoot_unused', message)
   }
-  if (burst === 0) return []
-  const tokens = 'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
   const written = `overshoot ${renderOvershoot(overshoot)}`
-  if (tokens > burst) {
-    const message = `${written} is above the smallest burst, so only ${burst} applies: lower it, or raise the burst`
-    return [{ path, at: 'value', code: 'overshoot_above_burst', message }]
-  }
-  if (tokens >= 1) return []
-  const message = `${written} of the burst ${burst} is less than one token, so the owner decides each check: raise it, or remove it`
-  return [{ path, at: 'value', code: 'overshoot_unused', message }]
+  return usualBursts(rule, definition, sets)
+    .flatMap(({ burst, ofTier }) => {
+      const tokens = 'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
+      if (tokens > burst) {
+        const lowered = renderOvershoot({ ...overshoot, tokens: burst })
+        const message = `${written} is above the smallest burst${ofTier}, so only ${lowered} applies: lower it, or raise the burst`
+        return warning('overshoot_above_burst', message)
+      }
+      if (tokens >= rule.cost) return []
+      const amount = 'percent' in overshoot ? `${written} of the burst ${burst}${ofTier}` : written
+      const cost = rule.cost === 1 ? 'one token' : `the cost ${rule.cost}`
+      const message = `${amount} is less than ${cost}, so the owner decides each check: raise it, or remove it`
+      return warning('overshoot_unused', message)
+    })
+    .filter((one, index, all) => all.findIndex(({ message }) => message === one.message) === index)
+}
+
+/** The smallest burst of the rule, or of each tier. If only overrides have limits, that of the largest. */
+function usualBursts(
+  { limits: choice }: RuleDefinition,
+  { tiers }: RulesDefinition,
+  sets: readonly (readonly LimitPolicy[])[],
+): { readonly burst: number; readonly ofTier: string }[] {
+  const owners = isTiered(choice)
+    ? tiers.filter(({ name }) => mayChoose(choice, name))
+    : [{ name: '', limits: choice }]
+  const bursts = owners.flatMap(({ name, limits }) => {
+    if (typeof limits === 'string') return []
+    return [{ burst: smallestBurst(limits), ofTier: name && ` of tier ${quote(name)}` }]
+  })
+  if (bursts.length > 0 || sets.length === 0) return bursts
+  return [{ burst: sets.reduce((most, one) => Math.max(most, smallestBurst(one)), 0), ofTier: '' }]
 }
 
 /** The limits that keys of a rule can have by the file. */

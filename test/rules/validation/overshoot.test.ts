@@ -21,6 +21,7 @@ overrides: [{ rule: api, key: acme, limits: [{ rate: 7/s }] }]`
 
 test.each([
   ['11', { tokens: 11 }],
+  ['2/node', { tokens: 2, isPerNode: true }],
   ['25%', { percent: 25 }],
   ['25 %', { percent: 25 }],
   ['"100%"', { percent: 100 }],
@@ -31,8 +32,17 @@ test.each([
 
 test.each(['-1', '1.5', '101%', 'true', 'some', '"11"'])('the overshoot %s is an error', (text) => {
   expect(() => bookOf(`overshoot: ${text}`)).toThrow(
-    'overshoot must be a whole number of tokens from 0 to 4294967295, or a share of the burst from 0% to 100%, not ',
+    'overshoot must be tokens for each node such as 1/node, a whole number of tokens from 0 to 4294967295, or a share of the burst from 0% to 100%, not ',
   )
+})
+
+test.each([
+  ['1/pod', '1/node'],
+  ['1/nodes', '1/node'],
+  ['0.5/node', '1/node'],
+  ['2 per Node', '2/node'],
+])('the overshoot %s gets the correction %s', (text, correction) => {
+  expect(() => bookOf(`overshoot: ${text}`)).toThrow(`(did you mean "${correction}"?)`)
 })
 
 test('a number of tokens in quotes gets its correction', () => {
@@ -40,10 +50,12 @@ test('a number of tokens in quotes gets its correction', () => {
 })
 
 test('an overshoot changes the version of the rules, unless it is 0', () => {
-  const versions = ['0', '0%', '5', '5%'].map((text) => bookOf(`overshoot: ${text}`).version)
+  const versions = ['0', '0%', '5', '5%', '5/node', '5 / node', '0/node'].map(
+    (text) => bookOf(`overshoot: ${text}`).version,
+  )
   const { version } = bookOf('')
   expect(versions.slice(0, 2)).toEqual([version, version])
-  expect(new Set(versions).size).toBe(3)
+  expect(new Set(versions).size).toBe(4)
 })
 
 test('the list of rules and their differences show the overshoot', async () => {
@@ -69,13 +81,18 @@ test('a counter with overshoot knows which of its limits belong to tiers', () =>
 })
 
 test.each([
-  ['50', []],
-  ['51', ['overshoot_above_burst']],
-  ['2%', []],
-  ['1%', ['overshoot_unused']],
-])('the overshoot %s gets a warning only if it suits no tier', (text, codes) => {
+  ['5', []],
+  ['20%', []],
+  ['5/node', []],
+  ['6', ['of tier "free", so only 5 applies']],
+  ['51/node', ['"free", so only 5/node applies', '"pro", so only 50/node applies']],
+  ['2%', ['of the burst 5 of tier "free" is less than one token']],
+  ['1/node, cost: 2', ['overshoot 1/node is less than the cost 2']],
+])('the overshoot %s gets a warning for each tier that it does not suit', (text, parts) => {
   const { definition } = tieredBookOf(`overshoot: ${text}`)
-  expect(findWarnings(definition, 0).map(({ code }) => code)).toEqual(codes)
+  expect(findWarnings(definition, 0).map(({ message }) => message)).toEqual(
+    parts.map((part) => expect.stringContaining(part)),
+  )
 })
 
 test.each([
