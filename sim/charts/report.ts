@@ -28,6 +28,8 @@ export interface Finding {
   readonly text: string
   /** A line to copy into a file or a command. */
   readonly code?: string
+  /** A terminal shows it at the end, below the tables and the method. */
+  readonly isConclusion?: boolean
 }
 
 export interface Fact {

@@ -203,34 +203,58 @@ function addRun(program: Command, start: Start): void {
     })
 }
 
+type NodeRange = readonly [from: number, to: number]
+
+interface StudyFlags extends Omit<Flags & OwnClusterFlags, 'nodes'> {
+  readonly nodes?: number | NodeRange
+}
+
 function addStudies(program: Command, start: Start): void {
   for (const study of STUDIES) {
-    const command = withCommonOptions(program.command(study.name).description(study.summary))
     const { forecast, supportedOptions } = study
+    const command = withCommonOptions(
+      program.command(study.name).description(study.summary),
+      supportedOptions.includes('nodesFrom') ? nodeRangeOption() : nodesOption(),
+    )
     if (forecast !== undefined) addOwnClusterOptions(command, forecast)
     if (supportedOptions.includes('seeds')) command.addOption(studySeedsOption())
     if (supportedOptions.includes('onPartition')) command.addOption(policyOption())
-    command.addOption(reportOption()).action((flags: Flags & OwnClusterFlags) => {
-      const { seed, seeds, nodes, policy, json = false, report } = flags
+    command.addOption(reportOption()).action(({ nodes: sizes, ...others }: StudyFlags) => {
+      const [nodesFrom, nodes] = typeof sizes === 'object' ? sizes : [undefined, sizes]
+      const flags = { ...others, ...(nodes !== undefined && { nodes }) }
+      const { seed, seeds, policy, json = false, report } = flags
       return start(1, async (context) => {
         const cluster =
           forecast && describesCluster(flags)
             ? await ownClusterOf(flags, forecast, context.readFiles)
             : undefined
-        const options = { seed, seeds, nodes, onPartition: policy, cluster }
+        const options = { seed, seeds, nodes, nodesFrom, onPartition: policy, cluster }
         return runStudy(study, options, { json, report }, context)
       })
     })
   }
 }
 
-function withCommonOptions(command: Command): Command {
+const parseNodes = integerBetween(1, 1_000)
+
+function nodesOption(): Option {
+  const description = 'number of nodes (default: that of the scenario or study)'
+  return new Option('--nodes <count>', description).argParser(parseNodes)
+}
+
+function nodeRangeOption(): Option {
+  const description = 'number of nodes, or a range such as 10-80 (default: 10)'
+  return new Option('--nodes <count>', description).argParser((text): number | NodeRange => {
+    if (/^\d+$/.test(text)) return parseNodes(text)
+    const [from, to] = /^(\d+)(?:-|\.\.)(\d+)$/.exec(text)?.slice(1).map(parseNodes) ?? []
+    if (from !== undefined && to !== undefined && from <= to) return [from, to]
+    throw new InvalidArgumentError('It must be a whole number, or a rising range such as 10-80.')
+  })
+}
+
+function withCommonOptions(command: Command, nodes = nodesOption()): Command {
   return command
-    .option(
-      '--nodes <count>',
-      'number of nodes (default: that of the scenario or study)',
-      integerBetween(1, 1_000),
-    )
+    .addOption(nodes)
     .option('--seed <number>', 'the first seed', integerBetween(0, 2 ** 31), 1)
     .option('--json', 'print one line of JSON')
 }

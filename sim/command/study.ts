@@ -25,7 +25,7 @@ export async function runStudy(
   const { terminal, screen } = context
   if (folder !== undefined) await assertWritable(folder)
   const nodesMin = cluster === undefined ? study.nodesMin : FORECAST_NODES_MIN
-  const { nodes = nodesMin } = options
+  const nodes = options.nodesFrom ?? options.nodes ?? nodesMin
   if (nodes < nodesMin) {
     const message = `this study needs at least ${nodesMin} nodes, not ${nodes}`
     throw new CommandError(message, { exit: 'usage' })
@@ -66,10 +66,11 @@ function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'
   ]
   const sections = [
     [terminal.bold(title), ...paragraph(lead)],
-    findings.flatMap(findingLines),
+    findings.filter(({ isConclusion }) => !isConclusion).flatMap(findingLines),
     facts.map(({ label, value }) => `${label}: ${value}`),
     ...tables.map((table) => tableLines(table, terminal)),
     method.length === 0 ? [] : [terminal.bold('Method'), ...method.flatMap(paragraph)],
+    findings.filter(({ isConclusion }) => isConclusion).flatMap(findingLines),
   ]
   return sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1)
 }

@@ -11,7 +11,7 @@ export interface Study {
   /** The smallest cluster that the study can use. */
   readonly nodesMin: number
   /** The options that have an effect, in addition to seed and nodes. */
-  readonly supportedOptions: readonly ('seeds' | 'onPartition')[]
+  readonly supportedOptions: readonly ('seeds' | 'onPartition' | 'nodesFrom')[]
   run(options: StudyOptions, progress: StudyProgress): StudyReport
   /** Absent if the study only runs its own examples. */
   readonly forecast?: Forecast
@@ -38,6 +38,8 @@ export interface StudyOptions {
   readonly seed: number
   readonly seeds?: number | undefined
   readonly nodes?: number | undefined
+  /** The smallest size of a cluster that scales. `nodes` is then the largest. */
+  readonly nodesFrom?: number | undefined
   /** One partition policy instead of all, for a study that compares them. */
   readonly onPartition?: OnPartition | undefined
 }

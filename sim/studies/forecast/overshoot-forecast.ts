@@ -1,12 +1,12 @@
-import type { NodeId } from '../../../crdt/node-id.ts'
+import {
+  overshootAmong,
+  overshootLimitsOf,
+  smallestBurst,
+} from '../../../src/core/limiter/overshoot/overshoot-limits.ts'
+import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
-import { type Figure, tableOf } from '../../charts/report.ts'
-import { type Meter, meterOf } from '../../checkers/model/meter.ts'
-import { getOrCreate } from '../../engine/maps.ts'
-import { mixedStream } from '../../engine/seeded-values.ts'
-import { Simulation } from '../../engine/simulation.ts'
-import { startCluster } from '../scale/scale-run.ts'
+import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
 import { mean } from '../statistics.ts'
 import {
   GridRunner,
@@ -15,13 +15,12 @@ import {
   type StudyProgress,
   type StudyReport,
 } from '../study.ts'
-import { allowedPerS, demandPerS, demandText, drawDemand, drawSteady } from './demand.ts'
-import { ExactLimiter } from './exact-limiter.ts'
+import { allowedPerS, demandPerS, demandText } from './demand.ts'
 import { seedsFrom } from './fault-run.ts'
+import { CALM, type OvershootRun, playOvershoot, repaymentMs } from './overshoot-run.ts'
 import {
-  delayOf,
   EXAMPLE_RULE,
-  type KeyRequest,
+  formatSeconds,
   networkMethod,
   networkText,
   networkWarnings,
@@ -32,30 +31,31 @@ import {
 import { unreachedLimitsOf } from './unreached-limits.ts'
 
 const DEFAULT_RUN_MS = 30_000
-/** Owners decide for some seconds after the start, and longer in a larger cluster. */
-const SETTLE_MS = 5_000
-const SETTLE_MS_PER_NODE = 500
-/** Every check has its answer after this time. */
-const ANSWERED_MS = 2_000
-/** Besides the demand, so many keys use this share of their limit. */
-const CALM = { keys: 5, ofLimit: 0.25 }
+/** A larger overshoot is recommended only if it saves a further such share of calm checks from waiting. */
+const GAIN_MIN = 0.15
 
-interface Row {
-  /** In tokens. */
-  readonly overshoot: number
-  /** The shares of checks that wait for another node. */
-  readonly calmWaiting: number
-  readonly demandWaiting: number
-  /** The most tokens that a key has had above one of its limits. */
-  readonly excess: number
-  readonly reachedLimits: readonly ReadonlySet<number>[]
+/** An overshoot, as far as it is in force. */
+interface Value {
+  readonly tokens: number
+  readonly isPerNode?: true
+}
+
+interface Setting {
+  readonly value: Value
+  readonly nodes: number
+}
+
+interface Row extends Setting, OvershootRun {
+  /** The most tokens that a key can have above a limit, and the time in which it pays them back. */
+  readonly bound: number
+  readonly boundDebtMs: number
 }
 
 export const overshootStudy: Study = {
   name: 'overshoot',
   summary: 'how many checks an overshoot saves from waiting, and what it costs',
   nodesMin: 2,
-  supportedOptions: ['seeds'],
+  supportedOptions: ['seeds', 'nodesFrom'],
   run(options, progress) {
     const example: OwnCluster = {
       rule: EXAMPLE_RULE,
@@ -80,145 +80,183 @@ export const overshootStudy: Study = {
 
 function forecastOvershoot(
   cluster: OwnCluster,
-  { seed, seeds = 1 }: StudyOptions,
+  options: StudyOptions,
   progress: StudyProgress,
 ): StudyReport {
   const { rule, demand } = cluster
-  const nodes = nodeCount(cluster)
-  const { own, values } = valuesOf(cluster)
-  const rows = new GridRunner(values.length, progress).measure(
-    values,
-    (overshoot) => `overshoot ${overshoot}`,
-    (overshoot): Row => {
-      const runs = seedsFrom(seed, seeds).map((one) => play(cluster, overshoot, one.seed))
-      return {
-        overshoot,
-        calmWaiting: mean(runs.map((run) => run.calmWaiting)),
-        demandWaiting: mean(runs.map((run) => run.demandWaiting)),
-        excess: roundTo(Math.max(...runs.map((run) => run.excess)), 1),
-        reachedLimits: runs.flatMap((run) => run.reachedLimits),
-      }
-    },
+  const largest = nodeCount(cluster)
+  const { nodesFrom: smallest = largest } = options
+  const isRange = smallest < largest
+  const sizes = [...new Set([smallest, Math.round(Math.sqrt(smallest * largest)), largest])]
+  const { own, values } = valuesOf(cluster, isRange)
+  const settings = values.flatMap((value) => sizes.map((nodes) => ({ value, nodes })))
+  const rows = new GridRunner(settings.length, progress).measure(
+    settings,
+    ({ value, nodes }) => `overshoot ${written(value)} with ${nodes} nodes`,
+    (setting) => measure(cluster, rule.counter, setting, options),
   )
   const unreached = unreachedLimitsOf(cluster, rows[0]?.reachedLimits ?? [])
-  const present = rows.find(({ overshoot }) => overshoot === own) as Row
-  const table = tableOf(
-    { title: 'Checks that wait for another node, and excess in tokens' },
-    rows,
-    {
-      overshoot: ({ overshoot }) => overshoot,
-      'of calm keys': ({ calmWaiting }) => formatPercent(calmWaiting),
-      'of the demand': ({ demandWaiting }) => formatPercent(demandWaiting),
-      'largest excess': ({ excess }) => excess,
-    },
-  )
+  const present = worstOf(rows, own)
+  const upTo = isRange ? 'up to ' : ''
+  const totals = rows.filter(({ value }) => !value.isPerNode)
   return {
-    title: `Overshoot with ${formatNumber(nodes)} nodes`,
+    title: `Overshoot with ${isRange ? `${smallest} to ` : ''}${formatNumber(largest)} nodes`,
     lead: `The nodes have ${ruleText(rule)}. ${demandText(cluster)} Besides this demand, ${CALM.keys} calm keys use ${formatPercent(CALM.ofLimit)} of their limit. The network has ${networkText(cluster)}.`,
     unreachedLimits: unreached.texts,
     findings: [
       ...unreached.findings,
       {
-        subject: `at present, overshoot ${own}`,
-        text: `${formatPercent(present.calmWaiting)} of the checks of calm keys wait for another node, and ${formatPercent(present.demandWaiting)} of the demand. The largest excess is ${formatNumber(present.excess)}.`,
+        subject: `at present, overshoot ${written(own)}`,
+        text: `${upTo}${formatPercent(present.calmWaiting)} of the checks of calm keys wait for another node, and ${upTo}${formatPercent(present.demandWaiting)} of the demand. The largest excess is ${formatNumber(present.excess)}.`,
       },
       {
         text: 'A key that asks all nodes at the same moment can get the whole overshoot above its limit.',
       },
       ...networkWarnings(cluster).map((text) => ({ text })),
+      { subject: 'recommendation', ...recommend(cluster, rows, options), isConclusion: true },
     ],
     facts: [],
-    figures: [waitingFigure(rows)],
-    tables: [table],
+    figures: [isRange ? sizesFigure(rows, values) : waitingFigure(totals)],
+    tables: [
+      tableOfRows('Checks that wait for another node, and excess in tokens', totals, isRange),
+      tableOfRows(
+        'The same with an overshoot for each node',
+        rows.filter(({ value }) => value.isPerNode),
+        isRange,
+      ),
+    ],
     method: [
       `${networkMethod(cluster)} Nothing fails. Each request arrives at a random node, and all keys begin with unused limits. The excess is the most that a key has had above one of its limits, in any run.`,
+      'A bucket keeps the excess as a debt, and refuses the key until it is paid back. "Refusal by debt" is the longest such time in the runs. "At worst" is computed for a key that gets the whole overshoot. A window keeps no debt.',
       ...(demand.type === 'log' ? demand.notes : []),
       ...rule.notes,
     ],
   }
 }
 
-/** That of the rule, and those with which each node can admit about a half, one, two and five checks. */
-function valuesOf(cluster: OwnCluster): { own: number; values: number[] } {
+/**
+ * That of the rule, and those with which each node can admit one, two and five checks. A total suits only
+ * one size, so a range compares none.
+ */
+function valuesOf(cluster: OwnCluster, isRange: boolean): { own: Value; values: Value[] } {
   const { counter, cost } = cluster.rule
-  const { overshoot = { tokens: 0 }, limits } = counter
-  const burst = Math.min(...limits.map((limit) => limit.burst))
-  const inForce = (tokens: number) => Math.min(burst, Math.floor(tokens))
-  const own = inForce('tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100)
-  const others = [0, 0.5, 1, 2, 5].map((each) => inForce(each * cost * (nodeCount(cluster) - 1)))
-  return { own, values: [...new Set([own, ...others])].sort((a, b) => a - b) }
+  const { perNode, total } = overshootLimitsOf(counter)
+  const own: Value =
+    perNode > 0 && Number.isFinite(perNode)
+      ? { tokens: perNode, isPerNode: true }
+      : { tokens: total }
+  const tokensOf = (checks: number) =>
+    Math.min(smallestBurst(counter.limits), Math.floor(checks * cost))
+  const totals = (isRange ? [0] : [0, 0.5, 1, 2, 5]).map((each) => ({
+    tokens: tokensOf(each * (nodeCount(cluster) - 1)),
+  }))
+  const ofNodes = [1, 2, 5].map((each): Value => ({ tokens: tokensOf(each), isPerNode: true }))
+  const distinct = new Map([...totals, ...ofNodes, own].map((value) => [written(value), value]))
+  return { own, values: [...distinct.values()].sort((a, b) => a.tokens - b.tokens) }
 }
 
-/** Each check is one request: a check that stands for several would not fit into the cap of a node. */
-function drawRequests(cluster: OwnCluster, seed: number): KeyRequest[] {
-  const random = mixedStream(seed, 'forecast')
-  const period = { fromMs: 0, untilMs: cluster.splitMs }
-  const demand =
-    cluster.demand.type === 'log'
-      ? drawDemand(cluster, random)
-      : drawSteady('busy', demandPerS(cluster), period, random)
-  // Even under the smallest limit, each calm key sends a request.
-  const calmPerS = Math.max(CALM.ofLimit * allowedPerS(cluster), 1_000 / cluster.splitMs)
-  const calm = Array.from({ length: CALM.keys }, (_, at) =>
-    drawSteady(`calm ${at}`, calmPerS, period, random),
-  )
-  return [demand, ...calm].flat().sort((a, b) => a.atMs - b.atMs)
+/** As in a rules file. */
+function written({ tokens, isPerNode }: Value): number | string {
+  return isPerNode ? `${tokens}/node` : tokens
 }
 
-function play(cluster: OwnCluster, tokens: number, seed: number): Omit<Row, 'overshoot'> {
-  const { counter, cost } = cluster.rule
-  const { overshoot: _, ...rule } = counter
-  const nodes = nodeCount(cluster)
-  const requests = drawRequests(cluster, seed)
-  const world = new Simulation({
-    seed,
-    nodes,
-    rules: [tokens > 0 ? { ...rule, overshoot: { tokens } } : rule],
-    network: { delay: delayOf(cluster) },
-    keysMax: 2 * new Set(requests.map(({ key }) => key)).size + 64,
-    recordsAnswers: false,
-  })
-  startCluster(world)
-  world.runFor(SETTLE_MS + SETTLE_MS_PER_NODE * nodes)
-  const [calm, demand] = [
-    { checks: 0, waiting: 0 },
-    { checks: 0, waiting: 0 },
-  ]
-  const metersByKey = new Map<string, Meter[]>()
-  let excess = 0
-  world.addObserver({
-    onAnswer({ request, requestedMs, answeredMs }) {
-      const tally = request.key.startsWith('calm') ? calm : demand
-      tally.checks += 1
-      if (answeredMs > requestedMs) tally.waiting += 1
-    },
-    onAdmission({ key, atMs }) {
-      const meters = getOrCreate(metersByKey, key, () => rule.limits.map(meterOf))
-      for (const [at, { burst }] of rule.limits.entries())
-        excess = Math.max(excess, (meters[at] as Meter).admit(Math.floor(atMs), cost) - burst)
-    },
-  })
-  const random = mixedStream(seed, 'origins')
-  const exact = new ExactLimiter(rule.limits, cost)
-  for (const { key, atMs } of requests) {
-    const node = world.nodeIds[random.nextInt(nodes)] as NodeId
-    exact.decide(key, world.nowMs + atMs)
-    world.scheduleAt(world.nowMs + atMs, () =>
-      world.sendRequest(node, { rule: rule.name, key, cost }),
-    )
-  }
-  world.runFor(cluster.splitMs + ANSWERED_MS)
+function measure(
+  cluster: OwnCluster,
+  { overshoot: _, ...exact }: Rule,
+  { value, nodes }: Setting,
+  { seed, seeds = 1 }: StudyOptions,
+): Row {
+  const rule = value.tokens > 0 ? { ...exact, overshoot: value } : exact
+  const runs = seedsFrom(seed, seeds).map((one) => playOvershoot(cluster, rule, nodes, one.seed))
+  const bound = overshootAmong(overshootLimitsOf(rule), nodes - 1)
   return {
-    calmWaiting: calm.waiting / Math.max(1, calm.checks),
-    demandWaiting: demand.waiting / Math.max(1, demand.checks),
-    excess,
-    reachedLimits: [exact.reachedLimits],
+    value,
+    nodes,
+    calmWaiting: mean(runs.map((run) => run.calmWaiting)),
+    demandWaiting: mean(runs.map((run) => run.demandWaiting)),
+    excess: roundTo(Math.max(...runs.map((run) => run.excess)), 1),
+    debtMs: Math.max(...runs.map((run) => run.debtMs)),
+    reachedLimits: runs.flatMap((run) => run.reachedLimits),
+    bound,
+    boundDebtMs: Math.max(...rule.limits.map((limit) => repaymentMs(limit, bound))),
+  }
+}
+
+/** The row of a value at the largest size, with the highest shares and excess of any size. */
+function worstOf(rows: readonly Row[], value: Value): Row {
+  return rows
+    .filter((row) => row.value === value)
+    .reduce((worst, row) => ({
+      ...row,
+      calmWaiting: Math.max(worst.calmWaiting, row.calmWaiting),
+      demandWaiting: Math.max(worst.demandWaiting, row.demandWaiting),
+      excess: Math.max(worst.excess, row.excess),
+    }))
+}
+
+/** The smallest overshoot for each node that is about as good as any, if it at least halves the waiting. */
+function recommend(cluster: OwnCluster, rows: readonly Row[], options: StudyOptions): Finding {
+  const exact = worstOf(rows, (rows[0] as Row).value)
+  const helps = ({ calmWaiting }: Row) => calmWaiting < exact.calmWaiting / 2
+  const effect = ({ calmWaiting, nodes, bound, boundDebtMs }: Row) =>
+    `${formatPercent(calmWaiting)} of the checks of calm keys wait, instead of ${formatPercent(exact.calmWaiting)}. With ${formatNumber(nodes)} nodes, a key exceeds its limit by at most ${formatNumber(bound)}${boundDebtMs > 0 ? `, and is then refused for up to ${debtText(boundDebtMs)}` : ''}.`
+  const candidates = rows.flatMap(({ value }) => (value.isPerNode ? [worstOf(rows, value)] : []))
+  const least = Math.min(...candidates.map(({ calmWaiting }) => calmWaiting))
+  const chosen = candidates.find((row) => helps(row) && row.calmWaiting <= least + GAIN_MIN)
+  if (chosen)
+    return {
+      text: `with this line, up to ${effect(chosen)}`,
+      code: `overshoot: ${written(chosen.value)}`,
+    }
+
+  const { counter, cost } = cluster.rule
+  const setting = { value: { tokens: cost, isPerNode: true }, nodes: exact.nodes } as const
+  const withoutHeaders = measure(cluster, { ...counter, hasNoHeaders: true }, setting, options)
+  if (counter.hasNoHeaders || !helps(withoutHeaders))
+    return { text: 'keep the rule exact, because no overshoot halves the checks that wait.' }
+  return {
+    text: `only owners know the numbers for the headers of this rule, so keep it exact if clients read them. With "headers: none" and this line, ${effect(withoutHeaders)}`,
+    code: `overshoot: ${written(setting.value)}`,
+  }
+}
+
+function debtText(ms: number): string {
+  return formatSeconds(Math.round(ms))
+}
+
+function tableOfRows(title: string, rows: readonly Row[], isRange: boolean): Table {
+  return tableOf({ title }, rows, {
+    overshoot: ({ value }) => written(value),
+    ...(isRange && { nodes: ({ nodes }: Row) => nodes }),
+    'of calm keys': ({ calmWaiting }) => formatPercent(calmWaiting),
+    'of the demand': ({ demandWaiting }) => formatPercent(demandWaiting),
+    'largest excess': ({ excess }) => excess,
+    'refusal by debt': ({ debtMs }) => debtText(debtMs),
+    'at worst': ({ boundDebtMs }) => debtText(boundDebtMs),
+  })
+}
+
+function sizesFigure(rows: readonly Row[], values: readonly Value[]): Figure {
+  return {
+    id: 'overshoot',
+    title: 'Checks of calm keys that wait for another node',
+    caption: 'An overshoot for each node grows with the cluster.',
+    spec: lineChart({
+      x: { title: 'nodes' },
+      y: { title: '% of the checks' },
+      series: values.map((value) => ({
+        name: `overshoot ${written(value)}`,
+        points: rows
+          .filter((row) => row.value === value)
+          .map(({ nodes, calmWaiting }) => ({ x: nodes, y: 100 * calmWaiting })),
+      })),
+    }),
   }
 }
 
 function waitingFigure(rows: readonly Row[]): Figure {
   const points = (field: 'calmWaiting' | 'demandWaiting') =>
-    rows.map((row) => ({ x: row.overshoot, y: 100 * row[field] }))
+    rows.map((row) => ({ x: row.value.tokens, y: 100 * row[field] }))
   return {
     id: 'overshoot',
     title: 'Checks that wait for another node',

@@ -64,6 +64,7 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
     limits,
     ...(onPartition !== undefined && { onPartition }),
     ...(overshoot !== undefined && { overshoot }),
+    ...(definition.headers === 'none' && { hasNoHeaders: true }),
     ...(leases !== undefined && { leases }),
   }
   const hasPermits = limits.some(({ algorithm }) => algorithm?.type === 'concurrency')

@@ -23,6 +23,9 @@ rules:
   - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
   - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
   - { name: quick, overshoot: 30%, limits: [{ rate: 20/s }] }
+  - { name: hourly, limits: [{ rate: 100/h }] }
+  - { name: silent, overshoot: 3/node, headers: none, limits: [{ rate: 100/h }] }
+  - { name: shaped, limits: [{ rate: 10/s, algorithm: leaky-bucket }] }
   - { name: plans, key: "{ip}", tier: "{header.x-plan}", tier_default: free }
 tiers:
   free: { limits: [{ rate: 2/s }] }
@@ -233,6 +236,44 @@ test('an overshoot lets fewer checks wait, and no key exceeds it', async () => {
   expect(column('of calm keys').at(-1)).toBeLessThan(5)
   for (const [at, excess] of column('largest excess').entries())
     expect(excess).toBeLessThanOrEqual(values[at] as number)
+})
+
+test('a range of sizes compares overshoots for each node, with the refusal that a debt causes', async () => {
+  const report = await reportOf('overshoot --rules RULES --rule quick --nodes 2-5 --for 5s')
+  expect(report.title).toBe('Overshoot with 2 to 5 nodes')
+  const column = (label: string) => columnOf(report, report.tables[1]?.title ?? '', label)
+  expect(new Set(column('overshoot'))).toEqual(new Set(['1/node', '2/node', '5/node']))
+  expect(column('nodes').slice(0, 3)).toEqual([2, 3, 5])
+  // One token for each other node, at 20/s.
+  expect(column('at worst').slice(0, 3)).toEqual(['0.05 s', '0.1 s', '0.2 s'])
+  const seconds = column('refusal by debt').map((cell) => Number.parseFloat(`${cell}`))
+  expect(Math.max(...seconds)).toBeGreaterThan(0)
+  expect(seconds).toEqual(
+    column('largest excess').map((one) => expect.closeTo(Number(one) / 20, 1.7)),
+  )
+  expect(report.findings?.at(-1)?.code).toMatch(/^overshoot: \d\/node$/)
+})
+
+test.each([
+  ['hourly --nodes 9-10', /With "headers: none" and this line.* overshoot: 1\/node$/],
+  [
+    'silent --nodes 9-10',
+    /at present, overshoot 3\/node.*recommendation: with this line.* overshoot: \d\/node$/,
+  ],
+  ['shaped --nodes 3', /recommendation: keep the rule exact[^.]*\.$/],
+])('the overshoots of the rule %s end with a recommendation', async (options, end) => {
+  const { terminal } = await sim(`overshoot --rules RULES --rule ${options} --demand 1x`)
+  expect(terminal.printed.join(' ').replace(/\s+/g, ' ')).toMatch(end)
+})
+
+test.each([
+  ['overshoot --nodes 8-3', 'a rising range such as 10-80'],
+  ['overshoot --nodes 1-3', 'at least 2 nodes, not 1'],
+  ['overshoot --nodes 3-1001', 'from 1 to 1000'],
+  ['partition --nodes 3-8', 'a whole number'],
+])('%s is refused', async (line, reason) => {
+  const { exit, terminal } = await sim(line)
+  expect([exit, terminal.errors.join(' ')]).toEqual(['usage', expect.stringContaining(reason)])
 })
 
 test('a deployment does not take answers within the overshoot for a fault', async () => {
