@@ -56,7 +56,7 @@ export function usageText({ rate, used, remaining, renews, assumed }: LimitUsage
 
 /** The remaining tokens of a key as text. In a split, `remaining` is only the share of one side. */
 export function remainingText({ limit, remaining, used, weight, decidedBy }: CheckAnswer): string {
-  if (decidedBy === 'at_once') return `${remaining} of ${limit} left by a low estimate`
+  if (decidedBy === 'at_once') return `${remaining} of ${limit} left by an estimate`
   if (limit === COUNT_MAX) return 'not limited'
   if (weight === 1 || used === undefined) return `${remaining} of ${limit} left`
   const left = Math.max(0, Number(limit) - used)

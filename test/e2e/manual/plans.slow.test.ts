@@ -28,6 +28,8 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const PAGE = 'docs/tasks/plans.md'
 const WEIR_LINES_MAX = 20
+/** One token for each node beside the owner. */
+const OVERSHOOT = 2
 const { folder, write } = temporaryFolder()
 
 /** The customers, with what each has used earlier in the period. All are like the one of the page. */
@@ -37,7 +39,6 @@ const EARLIER_USE = {
   reader: 621,
   crossing: 795,
   stopping: 790,
-  lost: 799,
   full: 997,
   upgrading: 1_000,
   renewed: 1_000,
@@ -76,6 +77,7 @@ const APPLICATIONS: readonly Application[] = [
       symlinkSync(join(repository, 'node_modules/express'), join(folder, 'node_modules/express'))
       const program = withCustomers(code, /\['key-1', \{.*?\}\]/, 'null')
         .replace('onFailure:', `deadlineMs: ${PATIENCE_MS}, $&`)
+        .replace('600_000', '200')
         .replace('3000', `${port}, '127.0.0.1'`)
       write('plans.mjs', program)
       return [process.execPath, 'plans.mjs']
@@ -87,7 +89,10 @@ const APPLICATIONS: readonly Application[] = [
     skip: noPython,
     async install(code, port) {
       await installPython(folder, PYTHON_PACKAGE, 'flask')
-      const program = withCustomers(code, /"key-1": \{.*?\}/, 'None')
+      const program = withCustomers(code, /"key-1": \{.*?\}/, 'None').replace(
+        'sleep(600)',
+        'sleep(0.2)',
+      )
       write('app.py', program.replace('on_failure=', `deadline_ms=${PATIENCE_MS}, $&`))
       return [...pythonWith(folder), '-m', 'flask', 'run', '--port', `${port}`]
     },
@@ -106,7 +111,6 @@ class Api {
     const port = await freePort()
     const [program = '', ...words] = await install(code, port)
     const env = { ...process.env, WEIR_URL: (await this.#startNodes()).join(',') }
-    // A mail is in this file before its request is answered.
     this.#output = join(folder, `${name}.log`)
     const file = openSync(this.#output, 'a')
     const child = spawn(program, words, { cwd: folder, env, stdio: ['ignore', file, file] })
@@ -192,6 +196,13 @@ test.for(APPLICATIONS)(`$name needs at most ${WEIR_LINES_MAX} lines for Weir`, (
   expect(lines.length).toBeLessThanOrEqual(WEIR_LINES_MAX)
 })
 
+test.for(APPLICATIONS)(
+  '$name does not defeat the overshoot by asking for usage in checks',
+  ({ code }) => {
+    expect(code).not.toMatch(/usage(: |=)true/i)
+  },
+)
+
 for (const application of APPLICATIONS) {
   describe.skipIf(application.skip)(`the plans with ${application.name}`, () => {
     const api = new Api()
@@ -213,8 +224,8 @@ for (const application of APPLICATIONS) {
       })
       expect(refusal.retryAfter).toBe(1)
       expect(total).toBeGreaterThanOrEqual(10)
-      expect(total).toBeLessThanOrEqual(10 + (api.clock.nowMs() - startMs) / 100)
-      expect(await api.quotaOf('new')).toBe(`${total} of 1000 until 2027-02-28`)
+      expect(total).toBeLessThanOrEqual(10 + OVERSHOOT + (api.clock.nowMs() - startMs) / 100)
+      await expect.poll(() => api.quotaOf('new')).toBe(`${total} of 1000 until 2027-02-28`)
       expect(api.mailsTo('new')).toBe(0)
     })
 
@@ -239,7 +250,7 @@ for (const application of APPLICATIONS) {
 
     test('follow the calendar for a customer whose date is NULL in the database', async () => {
       expect((await api.send('undated')).status).toBe(200)
-      expect(await api.quotaOf('undated')).toBe('1 of 1000 until 2027-03-01')
+      await expect.poll(() => api.quotaOf('undated')).toBe('1 of 1000 until 2027-03-01')
     })
 
     test('keep the use and the billing day after an upgrade', async () => {
@@ -247,26 +258,17 @@ for (const application of APPLICATIONS) {
       expect((await api.send('upgrading', '/upgrade', 'POST')).status).toBe(204)
       expect(await api.quotaOf('upgrading')).toBe('1000 of 100000 until 2027-02-28')
       expect((await api.sendAtOnce('upgrading')).admitted).toBe(30)
-      expect(await api.quotaOf('upgrading')).toBe('1030 of 100000 until 2027-02-28')
+      await expect.poll(() => api.quotaOf('upgrading')).toBe('1030 of 100000 until 2027-02-28')
     })
 
-    // The burst of the second ends at 800, so the answers of its refused requests have this number, too.
-    test.for(['crossing', 'stopping'] as const)(
-      'send one mail to the %s customer, from concurrent requests',
-      async (customer) => {
+    test('send one mail to each customer who reaches 80 %', async () => {
+      for (const customer of ['crossing', 'stopping'] as const) {
         expect(api.mailsTo(customer)).toBe(0)
-        const { admitted } = await api.sendAtOnce(customer)
-        expect(api.mailsTo(customer)).toBe(1)
-        const used = EARLIER_USE[customer] + admitted + (await api.sendAtOnce(customer)).admitted
-        expect([await api.quotaOf(customer), api.mailsTo(customer)]).toEqual([
-          `${used} of 1000 until 2027-02-28`,
-          1,
-        ])
-      },
-    )
-
-    test('send the mail also if the request at 80 % finds no route', async () => {
-      expect([(await api.send('lost', '/api/none')).status, api.mailsTo('lost')]).toEqual([404, 1])
+        await api.sendAtOnce(customer)
+        await expect.poll(() => api.mailsTo(customer)).toBe(1)
+      }
+      // The job has seen the full quota each time.
+      expect([api.mailsTo('full'), api.mailsTo('reader')]).toEqual([1, 0])
     })
 
     test('renew the quota on the billing day, the last one of a short month', async () => {

@@ -1,0 +1,117 @@
+import { expect, test } from 'vitest'
+import { parse } from 'yaml'
+import { ownProblems } from '../../../src/insight/health/doctor-checks.ts'
+import { checkOvershoot } from '../../../src/insight/health/overshoot-check.ts'
+import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
+import { virtualClient } from '../../sdk/stores/virtual-client.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { example } from '../../support/manual/page-examples.ts'
+
+const CHECKS = 30
+const RULES = {
+  version: 1,
+  tiers: { free: { limits: [{ rate: '100/s' }] } },
+  rules: [
+    { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', overshoot: '1/node' },
+    { name: 'limits', limits: 'unlimited', limits_from_request: true, overshoot: '1/node' },
+    { name: 'exact', limits: [{ rate: '100/s' }] },
+  ],
+}
+
+async function start(nodes = 3, rules: object = RULES) {
+  const cluster = await MemoryCluster.start(nodes, rules)
+  await cluster.pause(nodes * 1_000)
+  const { metrics, status } = cluster.node()
+  return {
+    cluster,
+    advice: () => checkOvershoot(status.node()),
+    /** The series about overshoots and inexact answers that are above 0. */
+    async counted() {
+      const text = await cluster.until(metrics.exposition())
+      return text.match(/(?<=^rate_limiter_)(overshoot|inexact)\S+ [1-9].*/gm) ?? []
+    },
+    /** Asks for many keys that another node owns. */
+    async ask(send: (key: string) => unknown) {
+      for (let at = 0; at < CHECKS; at++)
+        await cluster.until(send(cluster.keyOf('api', 1, `${at}`)))
+    },
+  }
+}
+
+const series = (reason: string) =>
+  `overshoot_forwards_total{reason="${reason}",rule="api"} ${CHECKS}`
+
+test('checks that are admitted at once, and those of exact rules, raise no metric and no advice', async () => {
+  const { cluster, ask, counted, advice } = await start()
+  for (const rule of ['api', 'exact'])
+    await ask((key) => cluster.node().checks.check({ rule, key }))
+  expect([await counted(), advice().result]).toEqual([[], 'pass'])
+})
+
+test.each([
+  ['check', { usage: true }, 'request', 'ask for usage only'],
+  ['reserve', {}, 'request', '"count"'],
+  ['check', { cost: 2 }, 'cap', 'raise the overshoot'],
+] as const)(
+  'a %s with %j is counted as %s, and gets its remedy',
+  async (call, options, reason, remedy) => {
+    const { cluster, ask, counted, advice } = await start()
+    await ask((key) => cluster.node().checks[call]({ rule: 'api', key, ...options }))
+    expect(await counted()).toEqual([series(reason)])
+    expect(advice()).toEqual({
+      result: 'warn',
+      detail: expect.stringContaining('rule api forwards 100 % of its checks'),
+      mend: expect.stringContaining(remedy),
+    })
+    expect(ownProblems(cluster.node().status.node())).toEqual([])
+  },
+)
+
+test('the advice lasts for a minute and ends after two, but the metric stays', async () => {
+  const { cluster, ask, counted, advice } = await start()
+  await ask((key) => cluster.node().checks.check({ rule: 'api', key, cost: 2 }))
+  await cluster.pause(59_000)
+  expect(advice().result).toBe('warn')
+  await cluster.pause(61_000)
+  expect([await counted(), advice().result]).toEqual([[series('cap')], 'pass'])
+})
+
+test.each([
+  [100, 50],
+  [19, 19],
+])('%i checks with %i forwards get no advice', async (checks, cap) => {
+  const { cluster } = await start(1)
+  const overshootForwards = [{ rule: 'api', checks, forwarded: { cap } }]
+  expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).result).toBe('pass')
+})
+
+test('the hits of a store are counted', async () => {
+  const { cluster, ask, counted } = await start()
+  const store = new WeirStore({ client: virtualClient(cluster, 0) })
+  store.init({ windowMs: 60_000 })
+  await ask((key) => store.increment(key))
+  expect(await counted()).toEqual([expect.stringContaining('reason="request",rule="limits"')])
+})
+
+test.each([
+  ['free', 500],
+  ['pro', 5_000],
+])(
+  'the plan %s of the manual stays at the asked one of 10 nodes, with %i used',
+  async (plan, cost) => {
+    const { cluster } = await start(10, parse(example('docs/tasks/plans.md', 'yaml')))
+    const descriptor = (name: string) => (name === 'plan' ? plan : '2026-01-31')
+    const check = { rule: 'api', key: cluster.keyOf('api', 1), descriptor }
+    const burst = plan === 'free' ? 10 : 100
+    for (let used = 0; used < cost; used += burst) {
+      await cluster.check({ ...check, cost: burst }, 1)
+      await cluster.pause(1_000)
+    }
+    const deciders = []
+    for (let node = 2; node < 10; node++) {
+      await cluster.pause(3_000)
+      deciders.push((await cluster.check(check, node)).decidedBy)
+    }
+    expect(deciders).toEqual(Array(8).fill('at_once'))
+  },
+)
