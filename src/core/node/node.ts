@@ -295,7 +295,7 @@ export class Node {
       if (cached !== undefined)
         return this.#buildAnswer(check, cached.decision, cached.decidedBy, nowMs)
     }
-    const atOnce = state.hasOvershoot ? this.overshoot.admit(check, needsOwner) : undefined
+    const atOnce = state.rule.overshoot && this.overshoot.admit(check, needsOwner)
     if (atOnce !== undefined) return this.#buildAnswer(check, atOnce, 'at_once', nowMs)
     return this.#forwardOrFallBack(check)
   }

@@ -85,10 +85,10 @@ test.each([
   expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).result).toBe('pass')
 })
 
-test('the hits of a store are counted', async () => {
+test.each([10_000, 60_000])('the hits of a store are counted: %i ms', async (windowMs) => {
   const { cluster, ask, counted } = await start()
   const store = new WeirStore({ client: virtualClient(cluster, 0) })
-  store.init({ windowMs: 60_000 })
+  store.init({ windowMs })
   await ask((key) => store.increment(key))
   expect(await counted()).toEqual([expect.stringContaining('reason="request",rule="limits"')])
 })

@@ -41,7 +41,7 @@ test('an answer that was given at once has its bound, and is no fault', async ()
   const bounded = { decidedBy: 'at_once', consistency: 'bounded', overshootBound: OVERSHOOT }
   expect(answer).toMatchObject({ allowed: true, remaining: 49, ...bounded })
   const { present } = cluster.node().metrics.checks.recentAnswers
-  expect(present).toMatchObject({ answers: 1, degraded: 0, partitioned: 0, overshootBound: 0 })
+  expect(present).toMatchObject({ answers: 1, degraded: 0, partitioned: 0, bounded: 1, atOnce: 1 })
   expect(describeDecisions([answer], false)).toBeUndefined()
   expect(describeDecisions([answer], true)).toMatchObject(bounded)
   const degraded = { ...answer, consistency: 'degraded', overshootBound: 1 } as const

@@ -3,7 +3,8 @@ import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 /**
  * Why a node has not admitted a check of a rule with `overshoot` at once.
  *
- * - `request`: the check asks for `usage`, costs 0, may wait, reserves tokens, or follows an adjustment.
+ * - `request`: the check asks for `usage`, costs 0, may wait, reserves tokens, or follows an adjustment. Or it
+ *   has limits on which `overshoot` has no effect.
  * - `headers`: only the owner knows the numbers for the answer.
  * - `overflow`: the owner has too many near keys to list them.
  * - `change`: the key has just got another owner, or the members or the rules have changed.

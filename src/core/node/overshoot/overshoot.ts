@@ -86,8 +86,9 @@ export class Overshoot {
   /** For a rule with `overshoot`. Undefined if the owner has to decide. */
   admit(check: CountedCheck, needsOwner = false): Decision | undefined {
     const { action, state, key, cost, owner, askedMs: admittedMs } = check
-    if (action !== 'check') return undefined
-    const decision = needsOwner || check.modifiers ? 'request' : this.#decide(check, admittedMs)
+    if (action !== 'check' || check.account?.usage === 'only') return undefined
+    const isForOwner = needsOwner || check.modifiers !== undefined || !state.hasOvershoot
+    const decision = isForOwner ? 'request' : this.#decide(check, admittedMs)
     if (typeof decision === 'string') {
       this.forwards.add(state.rule.name, decision)
       return undefined
