@@ -96,7 +96,7 @@ export interface OvershootSyncMessage {
 
   /** Release 0.6 sends none of the following. It has a list only while it is `permitting`, and no levels. */
   readonly extent?: ListExtent | undefined
-  /** The levels of some `farKeys`. */
+  /** Those of the `nearKeys` that the receiver may still admit, with their levels. */
   readonly busyKeys?: readonly BusyKey[] | undefined
   readonly rumours?: readonly NearRumour[] | undefined
   readonly histories?: readonly BucketHistory[] | undefined

@@ -144,8 +144,8 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/key-lister.ts',
-        find: 'isAllotted || this.formerLimits.isNear(key, nowMs)',
-        replace: 'isAllotted',
+        find: 'this.formerLimits.isNear(key, nowMs) ? UNUSED : undefined',
+        replace: 'undefined',
       },
     ],
     scenarios: [OVERSHOOT_RUN],

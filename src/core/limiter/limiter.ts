@@ -29,7 +29,7 @@ import {
 import { type FindDigests, scanRows } from './sync/digest-scan.ts'
 import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfer.ts'
 import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
-import { CountsMerger, type OnCredit } from './sync/merge-counts.ts'
+import { CountsMerger, type OnCredit, type OnUse } from './sync/merge-counts.ts'
 import {
   type EntryFilter,
   nextRepairBatch,
@@ -55,6 +55,7 @@ export interface LimiterOptions extends RuleStateOptions {
   /** Maximum number of numbers in one levels message. */
   readonly levelNumbersMax: number
   readonly onCredit?: OnCredit
+  readonly onUse?: OnUse
   /** See `ActorTable`. */
   readonly isMember?: (actor: Actor) => boolean
 }
@@ -108,6 +109,7 @@ export class Limiter {
       (block) => this.#tableForCounts(block),
       options.aheadMsMax,
       (name, hi, lo, nowMs) => options.onCredit?.(ruleOfSharedTable(name) ?? name, hi, lo, nowMs),
+      (name, hi, lo) => options.onUse?.(name, hi, lo),
       (name) => this.rule(ruleOfSharedTable(name) ?? name)?.rule.regions === 'lease',
     )
   }

@@ -127,6 +127,7 @@ export class Node {
         levelNumbersMax: LEVEL_NUMBERS_MAX,
         isMember: (actor) => this.#replica.membership.isRunning(actor),
         hasAllCounts: () => !this.#replica.membership.mode.isPartial,
+        onUse: (table, hi, lo) => this.overshoot.onCounts(table, hi, lo),
         onCredit: (rule, hi, lo, atMs) => {
           this.#remoteDecisions.removeRefusal(rule, hi, lo, atMs)
           this.allotments.onCredit({ hi, lo })

@@ -306,3 +306,38 @@ test.each([{ tokens: 1, isPerNode: true }, { tokens: 12 }] as const)(
     }
   },
 )
+
+test('a key in a higher tier is admitted at once, and leaves the list when it is idle', () => {
+  const [free, pro] = [policyOf(10, 10_000, 5), [policyOf(1_000, 10_000, 1_000)]]
+  const rules = [{ ...ruleWith(free), individualLimits: [pro], tierLimits: [pro] }]
+  const { cluster, key, check } = start(free, { rules })
+  check(n1, 5)
+  cluster.check(n1, { key, cost: 100, limits: pro })
+  cluster.advance(600)
+  expect(cluster.check(n2, { key, limits: pro }).decidedBy).toBe('at_once')
+  expect(check(n3).decidedBy).toBe('owner')
+  cluster.check(n1, { key, cost: 0, limits: pro })
+  cluster.advance(15_000)
+  expect([...cluster.node(n1).overshoot.lister.nearKeys.ids()]).toEqual([])
+})
+
+test('an owner lists a key that other nodes have used up during its pause', () => {
+  const rules = [{ ...ruleWith(QUOTA), onPartition: 'open' } as const]
+  const { cluster, check } = start(QUOTA, { rules })
+  cluster.stop(n1)
+  cluster.advance(2_000)
+  expect(check(n2, 20).allowed).toBe(true)
+  cluster.advance(1_000)
+  cluster.resume(n1).catchUp()
+  cluster.advance(3_000)
+  expect(check(n3).allowed).toBe(false)
+})
+
+test('a refused key is admitted at once again soon after a reset', () => {
+  const { cluster, key, check } = start(policyOf(20, DAY_MS, 20))
+  check(n1, 20)
+  check(n1)
+  cluster.adjust(n1, 'reset', { key, cost: 0 })
+  cluster.advance(6_500)
+  expect(check(n2)).toMatchObject({ decidedBy: 'at_once', remaining: 19 })
+})

@@ -4,7 +4,7 @@ import type { ClientAnswer } from '../../../sim/engine/observer.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { largestExcess, mayLackRoom, type SeenCheck } from './history.ts'
-import { boundOf, type Setting } from './setting.ts'
+import { boundOf, limitsOf, type Setting } from './setting.ts'
 
 /** The numbers of docs/internals/proofs.md. */
 const INVARIANTS = { overshoot: 1, refusals: 2 } as const
@@ -67,11 +67,10 @@ export class Judge {
 
   /** Call it at the end of the run. */
   judgeLimits(): void {
-    const { limits, quota } = this.#setting
     for (const history of this.#histories.values()) {
       const { rule, key, admitted } = history
       if (rule === 'account' || key.startsWith(HONEST)) continue
-      const ofRule = rule === 'quota' ? [quota] : limits
+      const ofRule = limitsOf(rule, this.#setting)
       const excess = Math.max(...ofRule.map((limit) => largestExcess(limit, admitted)))
       this.largestExcess = Math.max(this.largestExcess, excess)
       const overshoot = boundOf(this.#setting, ofRule, this.#mostPods(admitted))

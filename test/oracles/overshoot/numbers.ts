@@ -69,10 +69,13 @@ export function playNumbers(seed: number): PlayedNumbers {
 function drawLimits(seed: number, random: Random): readonly LimitPolicy[] {
   const algorithm = ALGORITHMS[seed % 4] as Algorithm
   const burst = randomInt(20, 50, random)
-  const periodMs = seed % 8 < 4 ? pick([60_000, 300_000], random) : HOUR_MS
+  const hasQuota = chanceOneIn(3, random)
+  // Beside a quota, a rate refills quickly, so that the quota comes to have less left.
+  const periodsMs = hasQuota && seed % 4 < 3 ? [5_000] : [60_000, 300_000]
+  const periodMs = seed % 8 < 4 ? pick(periodsMs, random) : HOUR_MS
   const first = { rate: { count: burst, periodMs }, burst, algorithm }
   const quota = { rate: { count: 60, periodMs: 24 * HOUR_MS }, burst: 60, algorithm: ALIGNED }
-  return chanceOneIn(3, random) ? [first, quota] : [first]
+  return hasQuota ? [first, quota] : [first]
 }
 
 class NumbersJudge {

@@ -6,7 +6,7 @@ import { randomStream } from '../../../sim/engine/seeded-values.ts'
 import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import { pick, randomInt, shuffled } from '../../../sim/swarm/random-choice.ts'
 import { HONEST, Judge, STEADY } from './judge.ts'
-import { accountRule, drawSetting, ruleOf, type Setting } from './setting.ts'
+import { accountRule, drawSetting, limitsOf, ruleOf, type Setting } from './setting.ts'
 
 const STEPS = 5
 const ACCOUNTS = Array.from({ length: 60 }, (_, index) => `account ${index}`)
@@ -57,6 +57,7 @@ class Run {
         ruleOf('api', setting.limits, setting),
         ruleOf('quota', [setting.quota], setting),
         accountRule(setting, 0),
+        ...(isPerNode ? [ruleOf('tiny', limitsOf('tiny', setting), setting)] : []),
       ],
       delay: { minMs: 0, maxMs: setting.delayMs },
       forwardTimeoutMs: 5 * CLOG_MS_MAX,
@@ -135,7 +136,7 @@ class Run {
     this.#steps.push(`replace ${step} at a time under attack`)
     this.#waitForTurns(2)
     this.#fleet.deploy(step, (share) => {
-      for (const rule of ['api', 'quota']) {
+      for (const rule of ['api', 'quota', 'tiny']) {
         this.#attack(rule, `from ${share.toFixed(2)} of the replacement`)
         this.#askAllPods(rule, 'from 0.00 of the replacement')
       }
@@ -270,8 +271,8 @@ class Run {
   }
 
   #send(pod: NodeId, rule: string, key: string, cost = 1): void {
-    const { source, limits, quota } = this.#setting
-    const own = rule === 'quota' ? [quota] : limits
+    const { source } = this.#setting
+    const own = limitsOf(rule, this.#setting)
     const bringsLimits = source !== 'rule' && rule !== 'account'
     this.#fleet.world.sendRequest(pod, { rule, key, cost, limits: bringsLimits ? own : undefined })
   }

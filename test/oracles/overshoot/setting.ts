@@ -79,3 +79,11 @@ export function boundOf(setting: Setting, limits: readonly LimitPolicy[], pods: 
 function windowOf(algorithm: Algorithm, count: number, periodMs: number): LimitPolicy {
   return { rate: { count, periodMs }, burst: count, algorithm }
 }
+
+/** With tokens for each node, its debt is many bursts, and outlasts its counts. */
+const TINY_BUCKET: LimitPolicy = { rate: { count: 2, periodMs: 1_000 }, burst: 1 }
+
+export function limitsOf(rule: string, { limits, quota }: Setting): readonly LimitPolicy[] {
+  if (rule === 'tiny') return [TINY_BUCKET]
+  return rule === 'quota' ? [quota] : limits
+}

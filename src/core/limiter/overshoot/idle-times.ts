@@ -154,6 +154,7 @@ interface KeyHistory {
   readonly rule: string
   readonly key: KeyHash
   readonly times: KeyIdleTimes
+  readonly uses: number
 }
 
 /** The idle times of the keys in use. Those of a key are forgotten after one generation without use or debt. */
@@ -168,12 +169,13 @@ export class IdleTimes {
     if (nowMs - this.#generationMs > GENERATION_MS || this.#recent.size >= GENERATION_KEYS_MAX)
       this.#beginGeneration(nowMs)
     const id = keyId(key)
-    const known = (this.#recent.get(id) ?? this.#older.get(id))?.times
+    const last = this.#recent.get(id) ?? this.#older.get(id)
+    const known = last?.times
     const times = store.limits.map((limit, index) => {
       if (!needsIdleTime(limit)) return undefined
       return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
     })
-    this.#recent.set(id, { rule, key, times })
+    this.#recent.set(id, { rule, key, times, uses: 1 + (last?.uses ?? 0) })
     return times
   }
 

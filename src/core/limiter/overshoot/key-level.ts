@@ -50,6 +50,7 @@ export function quietTokens(state: RuleState, hasAllCounts: boolean): number {
   const limit = shownLimit(state)
   const { rate, burst } = limit.policy
   if (state.rule.hasNoHeaders) return Number.POSITIVE_INFINITY
+  // Also if the counts would do, because a peer may already take the cluster for large.
   if (rate.periodMs < HOUR_MS && !limit.algorithm.opensOnFirstHit) return burst * BUSY_SHARE
   return hasAllCounts && !isCounted(limit) ? 0 : Number.POSITIVE_INFINITY
 }

@@ -27,6 +27,8 @@ type FindTable = (block: CountsBlock) => KeyStore | undefined
 
 /** Called for each key for which another node has given tokens back. */
 export type OnCredit = (rule: string, hashHi: number, hashLo: number, nowMs: number) => void
+/** Called when counts arrive with tokens that another node has taken. */
+export type OnUse = (rule: string, hashHi: number, hashLo: number) => void
 
 /**
  * Merges counts from a peer into the stores of their rules. Every entry is fully validated before
@@ -38,6 +40,7 @@ export class CountsMerger {
   /** Entries that are further ahead of this node's clock are rejected. */
   readonly #aheadMsMax: number
   readonly #onCredit: OnCredit
+  readonly #onUse: OnUse
   readonly #hasAllotments: (table: string) => boolean
   #result: MutableMergeResult = emptyResult()
   #mayExceedLimits = false
@@ -49,12 +52,14 @@ export class CountsMerger {
     findTable: FindTable,
     aheadMsMax: number,
     onCredit: OnCredit,
+    onUse: OnUse,
     hasAllotments: (table: string) => boolean,
   ) {
     this.#actors = actors
     this.#findTable = findTable
     this.#aheadMsMax = aheadMsMax
     this.#onCredit = onCredit
+    this.#onUse = onUse
     this.#hasAllotments = hasAllotments
   }
 
@@ -121,6 +126,7 @@ export class CountsMerger {
     const { store, key, isCredit } = entries
     this.#result.raised += 1
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
+    else this.#onUse(store.tableName, store.table.hi(key), store.table.lo(key))
     if (!store.table.hasFlag(key, ACTING)) noteUse(store, key, tokens, isCredit, nowMs)
   }
 
@@ -195,6 +201,7 @@ export class CountsMerger {
     const isActing = store.table.hasFlag(key, ACTING)
     const place = { store: isActing ? store.ofKey(key) : store, row: key }
     const tokens = this.#applyEntry(place, row, block, at, nowMs)
+    if (tokens > 0 && !isCredit) this.#onUse(block.rule, store.table.hi(key), store.table.lo(key))
     if (!isActing && tokens > 0) noteUse(store, key, tokens, isCredit, nowMs)
   }
 

@@ -4,9 +4,12 @@ import type { Limiter } from '../../limiter/limiter.ts'
 import type { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
 import { PARTITION_MULTIPLIED } from '../../limiter/store/key-table.ts'
 
+/** Of the keys without a debt. For further ones, a late report counts from a later time. */
+const KEYS_MAX = 2_048
+
 /**
- * Takes the histories of the keys for which `nextOwner` names a peer. Debts come first, then the buckets with
- * the most pauses.
+ * Takes the histories of the keys for which `nextOwner` names a peer. Debts come first, then the keys with
+ * the most checks.
  *
  * Reports for a key still arrive long after it has got another owner. Without its pauses, the new owner
  * would count them all as fresh tokens. And the counts do not show a debt of many bursts.
@@ -18,7 +21,9 @@ export function takeHistories(
   nowMs: number,
 ): { readonly to: NodeId; readonly history: BucketHistory }[] {
   const moved = idleTimes.take((hashHi) => nextOwner(hashHi) !== undefined)
-  const histories = moved.flatMap(({ rule, key, times }) => {
+  const owing = moved.filter(({ times }) => times.some((time) => time?.owesAt(nowMs)))
+  const busiest = moved.sort((a, b) => b.uses - a.uses).slice(0, KEYS_MAX)
+  return [...new Set([...owing, ...busiest])].flatMap(({ rule, key, times }) => {
     const store = limiter.rule(rule)?.presentStore(key)
     const row = store?.table.find(key.hi, key.lo) as number
     return times.flatMap((time, index) => {
@@ -37,9 +42,7 @@ export function takeHistories(
         busyMs: Math.ceil(level / limit.drainPerMs),
         pauses: time.export(nowMs),
       }
-      const urgency = level > limit.capacityUnits ? Number.MAX_SAFE_INTEGER : history.pauses.length
-      return { to: nextOwner(key.hi) as NodeId, history, urgency }
+      return { to: nextOwner(key.hi) as NodeId, history }
     })
   })
-  return histories.sort((a, b) => b.urgency - a.urgency)
 }

@@ -34,6 +34,10 @@ export class Epochs {
     return this.#epochs.at(-1)?.terms ?? 0
   }
 
+  get members(): number {
+    return this.#ring.members.length
+  }
+
   isPresent({ view }: Placement, rules: number): boolean {
     return view === this.#ring.view && rules === this.#rules
   }

@@ -5,7 +5,7 @@ import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 
 const KEYS_MAX = 65_536
-/** A key with more former limits counts as near. */
+/** A key with more former limits counts as near them. */
 const LIMITS_PER_KEY_MAX = 4
 
 /**

@@ -2,7 +2,7 @@ import type { ListExtent } from '../../../../cluster/overshoot/overshoot-message
 import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
-import { busyLevel, shownLimit, usedAt } from '../../limiter/overshoot/key-level.ts'
+import { busyLevel, shownLimit, UNUSED, usedAt } from '../../limiter/overshoot/key-level.ts'
 import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
@@ -18,6 +18,8 @@ const RELIST_AFTER_MS = 60_000
  * admit its next checks, and their debt would make the next `Retry-After` too short.
  */
 const NEAR_AFTER_WAIT_MS = 5_000
+/** For more keys between two ticks, a scan takes the place of their reviews. */
+const DUE_KEYS_MAX = 1_024
 
 /** Keeps the list of an owner true while its keys are used, and while it gets and loses keys. */
 export class KeyLister {
@@ -30,6 +32,7 @@ export class KeyLister {
   /** Whether this node may have got keys since its last scan began. */
   isScanDue = true
   #hasAllCounts = true
+  readonly #dueKeys: KeyOfRule[] = []
 
   constructor(dependencies: OvershootDependencies, gossipIntervalMs: number) {
     this.#dependencies = dependencies
@@ -55,7 +58,7 @@ export class KeyLister {
     return new NearKeys({
       limiter,
       isOwned: (hi) => ownsKey(replica, hi),
-      listingOf: (key, nowMs) => this.#review(key, nowMs),
+      listingOf: (key, isPinned, nowMs) => this.#review(key, isPinned, nowMs),
       onChange: (id) => this.onChange(id),
       keysMax: () => NEAR_KEYS_MAX / replica.membership.placement.members.length,
     })
@@ -67,10 +70,17 @@ export class KeyLister {
     this.nearKeys.scan()
   }
 
+  /** Call it when counts of an own key arrive. */
+  reviewSoon(key: KeyOfRule): void {
+    if (this.#dueKeys.length < DUE_KEYS_MAX) this.#dueKeys.push(key)
+    else this.isScanDue = true
+  }
+
   tick(nowMs: number): void {
     const hasAllCounts = !this.#dependencies.replica.membership.mode.isPartial
     this.isScanDue ||= hasAllCounts !== this.#hasAllCounts
     this.#hasAllCounts = hasAllCounts
+    for (const key of this.#dueKeys.splice(0)) this.nearKeys.review(key, nowMs)
     this.nearKeys.tick(nowMs)
     const isOverflowOver = nowMs - (this.nearKeys.overflowMs ?? nowMs) > RELIST_AFTER_MS
     if (isOverflowOver || this.formerLimits.isFull) this.discardList()
@@ -85,6 +95,7 @@ export class KeyLister {
     nowMs: number,
   ): void {
     const { nearKeys } = this
+    if (decision.type === 'allowed') nearKeys.keepAtMost(key, nowMs + NEAR_AFTER_WAIT_MS)
     // A mere question may name another tier than the checks of the key do.
     if (cost === 0 && nearKeys.get(keyId(key)) === 'near') {
       if (state.tables !== undefined) nearKeys.setPinned(key, true)
@@ -95,20 +106,26 @@ export class KeyLister {
     if (store !== undefined) this.update(state, store, key, nowMs)
     else if (state.tables?.storeOf(key) !== undefined) this.pin(state, key, nowMs)
     if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
-    if (state.store.limits[decision.limit]?.drainPerMs === 0) return
+    if (state.store.limits[decision.limit]?.drainPerMs)
+      this.keepNear(state, key, decision.retryAfterMs + NEAR_AFTER_WAIT_MS, nowMs)
+  }
+
+  keepNear(state: RuleState, key: KeyHash, forMs: number, nowMs: number): void {
     this.#list(state, key, 'near', nowMs)
-    nearKeys.keepUntil(key, nowMs + decision.retryAfterMs + NEAR_AFTER_WAIT_MS)
+    this.nearKeys.keepUntil(key, nowMs + forMs)
   }
 
   /** Call it when the level of a key has changed, which this node decides by `store`. */
   update(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
-    // The level of a key does not show what Envoys may use of it.
-    const isAllotted = this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
-    if (isAllotted || this.formerLimits.isNear(key, nowMs)) this.pin(state, key, nowMs)
-    else this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
+    this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
   }
 
-  /** The key is near until its next decision. */
+  /** The level of a key does not show what Envoys may use of it. */
+  #isAllotted(key: KeyHash, nowMs: number): boolean {
+    return this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
+  }
+
+  /** The key is near until its next decision, or until it is far from all limits that it may have. */
   pin(state: RuleState, key: KeyHash, nowMs: number): void {
     this.#list(state, key, 'near', nowMs)
     this.nearKeys.setPinned(key, true)
@@ -123,8 +140,11 @@ export class KeyLister {
 
   /** Returns the present listing if peers compute the right level from it. */
   #listingOf(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): Listing | undefined {
-    if (isNear(state, store, key, nowMs)) return 'near'
-    const level = busyLevel(state, store, key, this.#hasAllCounts, nowMs)
+    if (isNear(state, store, key, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
+    // A level names its limits, so peers forward the checks that bring the former ones.
+    const level =
+      busyLevel(state, store, key, this.#hasAllCounts, nowMs) ??
+      (this.formerLimits.isNear(key, nowMs) ? UNUSED : undefined)
     if (level === undefined) return undefined
     const [listed, limit, { limitsId }] = [this.nearKeys.get(keyId(key)), shownLimit(state), state]
     const isRight =
@@ -139,7 +159,7 @@ export class KeyLister {
    * Counts do not say which tier their key has. So a key is judged in all tiers, unless this node decides it by
    * one of them or by the limits under which it was listed.
    */
-  #review({ key, rule }: KeyOfRule, nowMs: number): Listing | undefined {
+  #review({ key, rule }: KeyOfRule, isPinned: boolean, nowMs: number): Listing | undefined {
     const { limiter } = this.#dependencies
     const [tables, named] = [limiter.tablesOf(rule), limiter.rule(rule)]
     if (tables === undefined) return undefined
@@ -148,7 +168,8 @@ export class KeyLister {
       ? named
       : commonStates(tables).find((one) => one.isDeciding(key))
     const store = state?.presentStore(key)
-    if (state && store) return this.#listingOf(state, store, key, nowMs)
+    if (state && store && !isPinned) return this.#listingOf(state, store, key, nowMs)
+    if (this.formerLimits.isNear(key, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
     const states = commonStates(tables).concat(tables.stateOf(key) ?? [])
     return states.some((one) => mayBeBusy(one, key, this.#hasAllCounts, nowMs)) ? 'near' : undefined
   }

@@ -19,7 +19,7 @@ export interface KeyOfRule {
 
 interface ListedKey extends KeyOfRule {
   readonly listing: Listing
-  /** Only a decision shows whether the key is still near, so reviews skip it. */
+  /** It is not known which limits the key has. So a review judges it by all that it may have. */
   isPinned: boolean
   /** The key stays near until this time, whatever its level is. */
   keptUntilMs: number
@@ -33,7 +33,7 @@ export interface NearKeysOptions {
   readonly limiter: Limiter
   readonly isOwned: (hashHi: number) => boolean
   /** What the list has to say about a key now. Undefined: nothing. */
-  readonly listingOf: (key: KeyOfRule, nowMs: number) => Listing | undefined
+  readonly listingOf: (key: KeyOfRule, isPinned: boolean, nowMs: number) => Listing | undefined
   readonly onChange: (id: number) => void
   readonly keysMax: () => number
 }
@@ -100,6 +100,20 @@ export class NearKeys {
     if (listed?.listing === 'near') listed.keptUntilMs = untilMs
   }
 
+  keepAtMost(key: KeyHash, untilMs: number): void {
+    const listed = this.#keys.get(keyId(key))
+    if (listed !== undefined) listed.keptUntilMs = Math.min(listed.keptUntilMs, untilMs)
+  }
+
+  /** Brings the entry of an own key up to date. */
+  review(ofRule: KeyOfRule, nowMs: number): void {
+    const known = this.#keys.get(keyId(ofRule.key))
+    if ((known && nowMs < known.keptUntilMs) || !this.#options.isOwned(ofRule.key.hi)) return
+    const listing = this.#options.listingOf(known ?? ofRule, known?.isPinned === true, nowMs)
+    if (known && listing === undefined) known.isPinned = false
+    this.set(known ?? ofRule, listing, nowMs)
+  }
+
   /** Call it when no peer takes this node for the owner of its former keys any more. */
   dropFormerKeys(): void {
     for (const [id, { key }] of this.#keys) {
@@ -114,7 +128,7 @@ export class NearKeys {
     for (let rows = 0; rows < SCAN_ROWS_PER_TICK && this.#scan !== undefined; rows++) {
       const { done, value } = this.#scan.next()
       if (done) this.#scan = undefined
-      else if (value) this.set(value, this.#options.listingOf(value, nowMs), nowMs)
+      else if (value) this.review(value, nowMs)
     }
   }
 
@@ -128,8 +142,7 @@ export class NearKeys {
         this.#review = this.#keys.values()
         return
       }
-      if (!value.isPinned && nowMs >= value.keptUntilMs && this.#options.isOwned(value.key.hi))
-        this.set(value, this.#options.listingOf(value, nowMs), nowMs)
+      this.review(value, nowMs)
     }
   }
 }

@@ -18,6 +18,9 @@ import type { KeyLister } from './key-lister.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
 import type { Admission } from './report-channel.ts'
 
+/** A key without room in its table has no level, so it is near for this time. */
+const UNCOUNTED_NEAR_MS = 60_000
+
 /** The owner's part of `overshoot`: it books each report for the time of its check. */
 export class OvershootOwner {
   readonly #dependencies: OvershootDependencies
@@ -63,7 +66,8 @@ export class OvershootOwner {
       bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
     }
     // Only the next check shows whether the table has room again, or which limits the key has now.
-    if (use === undefined || other !== undefined) this.#lister.pin(state, key, nowMs)
+    if (use === undefined) this.#lister.keepNear(state, key, UNCOUNTED_NEAR_MS, nowMs)
+    else if (other !== undefined) this.#lister.pin(state, key, nowMs)
     else this.#lister.update(state, store, key, nowMs)
     this.onBooked?.(admission, keepsOther)
   }

@@ -30,8 +30,8 @@ export type OwnState = Pick<
 const NO_EPOCH = 0
 /** Nodes that join together change the terms many times in a row. */
 const FIRST_LIST_EVERY_MS = 200
-/** Further histories for one peer are dropped. Late reports of their keys then count for longer. */
-const QUEUED_HISTORIES_MAX = 512
+/** Further histories for one peer are dropped. */
+const QUEUED_HISTORIES_MAX = 65_536
 
 /** The exchange of `OvershootSyncMessage` with one process of a peer. */
 export class OvershootPeer {
@@ -219,8 +219,8 @@ export class OvershootPeer {
       if (isFull || busyKeys.length === FRAME_BUSY_KEYS_MAX) break
       this.#changedKeys.delete(id)
       const listing = this.#copiedList?.get(id)
-      if (listing === 'near') nearKeys.push(id)
-      else farKeys.push(id)
+      if (listing === undefined) farKeys.push(id)
+      else nearKeys.push(id)
       if (typeof listing !== 'object') continue
       const { limitsId, used, freeAtMs } = listing
       busyKeys.push({ id, limitsId, used, freeInMs: Math.max(0, freeAtMs - nowMs) })

@@ -42,6 +42,8 @@ export class OvershootSync {
   #isRoutingDue = false
   /** Peers whose next message waits for no carrier. */
   readonly #hurriedPeers = new Set<NodeId>()
+  /** Whether this node may have histories of keys that it does not own. */
+  #areHistoriesDue = false
   #own: OwnState
   #isSettled = false
   /** Whether all members have been settled in this epoch. */
@@ -102,7 +104,7 @@ export class OvershootSync {
       this.#takeBackUnsent(peer)
       this.#hurriedPeers.add(from)
     }
-    for (const id of message.nearKeys) this.#reportSoon(id)
+    for (const id of message.nearKeys) if (peer.listings.get(id) === 'near') this.#reportSoon(id)
     for (const { id, ageMs } of message.rumours ?? NO_RUMOURS)
       if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reportSoon(id)
     this.#onHistories(from, message, sentMs, nowMs)
@@ -122,21 +124,27 @@ export class OvershootSync {
   }
 
   #onHistories(from: NodeId, message: OvershootSyncMessage, sentMs: number, nowMs: number): void {
-    if (message.histories === undefined) return
-    const { placement, self } = this.#replica.membership
-    for (const history of message.histories)
+    for (const history of message.histories ?? []) {
       this.#owner.importHistory(history, sentMs - (message.sentMs - history.atMs), nowMs)
-    // A sender that leaves still owns its keys here. Any other owner is one that it has not known yet.
-    const owners = message.histories.map(({ hashHi }) => placement.owner(hashHi))
-    if (owners.some((id) => id !== from && id !== self.id)) this.#passOnHistories(nowMs, from)
+      // The sender may not know yet that this node has left, or that another one has joined.
+      const owner = this.#nextOwner(history.hashHi)
+      this.#areHistoriesDue ||= owner !== undefined && owner !== from
+    }
   }
 
-  #passOnHistories(nowMs: number, except?: NodeId): void {
+  /** The peer that continues the buckets of a key. A peer says that it has left shortly before the ring shows it. */
+  #nextOwner(hashHi: number): NodeId | undefined {
     const { placement, self } = this.#replica.membership
-    const nextOwner = (hashHi: number) => {
-      const owner = placement.owner(hashHi)
-      return owner === self.id || owner === except ? undefined : owner
-    }
+    let owner = placement.owner(hashHi)
+    for (let rank = 1; owner !== undefined && this.#peers.get(owner)?.hasLeft; rank++)
+      owner = placement.preferenceList(hashHi, rank + 1)[rank]
+    return owner === self.id ? undefined : owner
+  }
+
+  #passOnHistories(nowMs: number): void {
+    if (!this.#areHistoriesDue) return
+    this.#areHistoriesDue = false
+    const nextOwner = (hashHi: number) => this.#nextOwner(hashHi)
     for (const { to, history } of this.#owner.takeHistories(nextOwner, nowMs)) {
       this.#peerOf(to)?.addHistory(history)
       this.#hurriedPeers.add(to)
@@ -159,8 +167,6 @@ export class OvershootSync {
     if (!this.#isAgreed && this.#areAllSettled(nowMs)) {
       this.#isAgreed = true
       this.#lister.nearKeys.dropFormerKeys()
-      // After a fault, counts may have arrived since the last scan.
-      this.#lister.isScanDue = true
     }
     if (this.#lister.isScanDue && this.#knowsOwnKeys(nowMs)) this.#lister.scan()
     this.#lister.tick(nowMs)
@@ -192,6 +198,7 @@ export class OvershootSync {
     this.followChanges(nowMs)
     const { stage } = this.#own
     this.#route(nowMs)
+    this.#passOnHistories(nowMs)
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
       if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs)) {
@@ -287,6 +294,7 @@ export class OvershootSync {
 
   #beginEpoch(nowMs: number): void {
     const [{ epochs }, { membership }] = [this, this.#replica]
+    const membersBefore = epochs.members
     const left = epochs.begin(membership.placement, this.rules ?? 0, otherNodes(membership), nowMs)
     this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present }
     this.#isSettled = this.#isAgreed = false
@@ -296,7 +304,9 @@ export class OvershootSync {
       this.#takeBackUnsent(peer)
       peer.renewPermission(this.#own, epochs)
     }
-    this.#passOnHistories(nowMs)
+    // Only a new member or this node's own leave takes keys from it.
+    const hasNewMembers = membership.placement.members.length > membersBefore - left.length
+    this.#areHistoriesDue ||= hasNewMembers || left.includes(membership.self.id)
   }
 
   /** Throws unless the held tokens are those of the unrouted and the unacknowledged admissions. */

@@ -18,13 +18,14 @@ import {
 import { commonStates, mostUsedTokens } from '../../limiter/overshoot/nearness.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { ruleOfSharedTable } from '../../limiter/tables/shared-table.ts'
 import { asksForUsage } from '../account.ts'
 import { limitShare } from '../limit-share.ts'
 import type { CountedCheck } from '../pending-checks.ts'
 import { capOf } from './caps.ts'
 import { ForwardCounts, type ForwardReason } from './forward-reasons.ts'
 import { KeyLister } from './key-lister.ts'
-import type { OvershootDependencies } from './overshoot-dependencies.ts'
+import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
 import { OvershootOwner } from './overshoot-owner.ts'
 import type { OvershootPeer } from './overshoot-peer.ts'
 import { OvershootSync } from './overshoot-sync.ts'
@@ -183,6 +184,13 @@ export class Overshoot {
   /** Limits of a single key may equal those of the rule. The key may still bring use from another counter. */
   #hasCommonLimits({ state: { rule }, hasOwnLimits }: Candidate): boolean {
     return this.#commonLimits.has(rule.name) && (!hasOwnLimits || rule.tierLimits !== undefined)
+  }
+
+  /** Another node has counted a key. If this node owns it, that was a fallback or a former owner. */
+  onCounts(table: string, hi: number, lo: number): void {
+    if (this.sync.rules === undefined || !ownsKey(this.#dependencies.replica, hi)) return
+    const rule = ruleOfSharedTable(table) ?? table
+    if (this.#commonLimits.has(rule)) this.lister.reviewSoon({ key: { hi, lo }, rule })
   }
 
   onForward(check: CountedCheck): void {
