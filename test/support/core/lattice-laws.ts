@@ -43,10 +43,10 @@ export function latticeLaws<State>(
 export function brokenLaws<State>(
   lattice: Lattice<State>,
   states: fc.Arbitrary<State>,
+  numRuns: number,
 ): LatticeLaw[] {
-  return NAMES.filter(
-    (law) => fc.check(lawProperty(law, lattice, states), { numRuns: 500, seed: 1 }).failed,
-  )
+  const options = { numRuns, seed: 1, endOnFailure: true }
+  return NAMES.filter((law) => fc.check(lawProperty(law, lattice, states), options).failed)
 }
 
 function lawProperty<State>(

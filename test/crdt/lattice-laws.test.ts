@@ -11,6 +11,7 @@ import {
   STARTS,
   slicedStates,
 } from '../support/core/sliced-state.ts'
+import { sampled, sampledRuns } from '../support/quick-sample.ts'
 
 const NODES = ['a', 'b', 'c'] as NodeId[]
 const KEYS = ['x', 'y', '', '__proto__', 'constructor', 'valueOf']
@@ -53,12 +54,13 @@ const lwwStates: fc.Arbitrary<LwwMap<number>> = fc
 
 latticeLaws('last-writer-wins maps', lwwMaps, lwwStates)
 
-describe.each(STARTS)('around slice %d', (start) => {
+describe.each(sampled(STARTS))('around slice %d', (start) => {
   latticeLaws('sliced counters', new SlicedLattice(start), slicedStates(start))
 })
 
 describe('the lattice laws', () => {
   const start = STARTS[0] as number
+  const runs = sampledRuns(500)
 
   it('detect a merge that adds counts instead of taking the maximum', () => {
     class SummingMerge extends SlicedLattice {
@@ -72,7 +74,7 @@ describe('the lattice laws', () => {
         return merged
       }
     }
-    const broken = brokenLaws(new SummingMerge(start), slicedStates(start))
+    const broken = brokenLaws(new SummingMerge(start), slicedStates(start), runs)
     expect(broken).toContain('idempotent')
     expect(broken).toContain('inflation')
   })
@@ -83,7 +85,7 @@ describe('the lattice laws', () => {
         return new Map([...a, ...b])
       }
     }
-    const broken = brokenLaws(new LastArrivalWins((a, b) => a - b), lwwStates)
+    const broken = brokenLaws(new LastArrivalWins((a, b) => a - b), lwwStates, runs)
     expect(broken).toContain('commutative')
   })
 
@@ -93,7 +95,7 @@ describe('the lattice laws', () => {
         return new Map([...super.merge(a, b)].filter(([, write]) => write.type === 'set'))
       }
     }
-    const broken = brokenLaws(new WithoutTombstones((a, b) => a - b), lwwStates)
+    const broken = brokenLaws(new WithoutTombstones((a, b) => a - b), lwwStates, runs)
     expect(broken).toContain('associative')
   })
 
@@ -105,11 +107,11 @@ describe('the lattice laws', () => {
         return state
       }
     }
-    expect(brokenLaws(new WrongBottom(start), slicedStates(start))).toContain('bottom')
+    expect(brokenLaws(new WrongBottom(start), slicedStates(start), runs)).toContain('bottom')
   })
 
   it('hold for the correct lattices', () => {
-    expect(brokenLaws(new SlicedLattice(start), slicedStates(start))).toEqual([])
-    expect(brokenLaws(lwwMaps, lwwStates)).toEqual([])
+    expect(brokenLaws(new SlicedLattice(start), slicedStates(start), runs)).toEqual([])
+    expect(brokenLaws(lwwMaps, lwwStates, runs)).toEqual([])
   })
 })
