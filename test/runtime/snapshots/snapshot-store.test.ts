@@ -1,5 +1,13 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -92,8 +100,10 @@ describe('the next life of a node', () => {
     const last = begin({ keysMax: 65_536 })
     for (let key = 0; key < 40_000; key++) check(last.limiter, 5, NOW_MS, `k${key}`)
     last.snapshots.start()
+    // `close` may return without the file only after its 5 s. This timer always fires before that.
+    const deadline = AbortSignal.timeout(5_000)
     await last.snapshots.close()
-    // On a busy machine, `close` stops waiting before the file is written.
+    expect(existsSync(path) || deadline.aborted).toBe(true)
     const written = 'rate_limiter_snapshots_total{result="written"}'
     await until(async () => (await metricOf(last, written)) === 1)
     expect(readFileSync(path).length).toBeGreaterThan(512 * 1024)
