@@ -29,8 +29,8 @@ export interface RuleAnswer extends Omit<Answer, 'reason'> {
   /** Why a rule in shadow mode would refuse the check. Only with the reason `shadow`. */
   readonly shadowed?: AnswerReason
   /**
-   * With the reason `blocked`: the limit of 0 is that of the caller's plan, such as a tier. Absent if the key,
-   * its network or the whole rule is blocked.
+   * With the reason `blocked`: the limit of 0 is that of the caller's plan, such as a tier. Absent if the key
+   * or its network is blocked, or if the rule has `0/s` and no key can have other limits.
    */
   readonly blockedByPlan?: boolean | undefined
   /** The variable that has no value in the request, such as `header.x-api-key`. */

@@ -124,7 +124,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     delayMs: 'for a leaky bucket or a slot: how long to wait before the work',
     adapt: 'for an adaptive limit: the percent of `limit` that applies',
     permit: 'a permit of a concurrency limit was taken: refund or settle it after the work',
-    blockedByPlan: 'the limit of 0 is that of a plan, not of the key, its network or all callers',
+    blockedByPlan:
+      'the limit of 0 is not set for the key or its network, and other keys can have other limits',
     used: 'the tokens in use of the limit that `limit` describes',
     usage:
       'each limit of each rule in their order, with limits per region last. Empty if nothing is counted; absent if no node with the counts has answered',
