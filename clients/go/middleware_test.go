@@ -213,6 +213,29 @@ func TestPreflightCountsAreBoundedAndLastAMinute(t *testing.T) {
 	}
 }
 
+func TestAFloodOfPreflightsWithAddressesAsKeysEnds(t *testing.T) {
+	for _, requests := range []int{0, 1700} {
+		var counts preflightCounts
+		for range requests {
+			counts.earn("192.0.2.1")
+		}
+		passing := func(address string, key func(int) string) (passed int) {
+			for at := range 12_000 {
+				if counts.take([]Check{{Key: key(at)}}, address) == 0 {
+					passed++
+				}
+			}
+			return passed
+		}
+		same := func(int) string { return "192.0.2.2" }
+		changing := func(at int) string { return fmt.Sprintf("10.0.%d.%d", at/256, at%256) }
+		got := []int{passing("192.0.2.1", same), passing("192.0.2.2", same), passing("192.0.2.1", changing)}
+		if !slices.Equal(got, []int{1000 + requests, 1000, 4 * (1000 + requests)}) || len(counts.used) > 10_001 {
+			t.Errorf("after %d requests: got %v, and %d counts", requests, got, len(counts.used))
+		}
+	}
+}
+
 func TestOneMiddlewareMayChangeTheLimitsOfAKey(t *testing.T) {
 	var log strings.Builder
 	client, _ := recording(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 200, allowed)

@@ -13,6 +13,8 @@ import (
 const (
 	// A page can send all its preflights before its first request.
 	preflightAllowance = 1000
+	// Each request address has the preflights of this many clients, whatever its keys are.
+	preflightShares = 5
 	// With more addresses, the next minute begins early. A shared count would let a flood refuse them all.
 	maxPreflightAddresses = 10_000
 )
@@ -71,9 +73,10 @@ func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.
 
 // preflightCounts gives each address 1,000 preflights a minute, and one more for each of its requests that passes.
 type preflightCounts struct {
-	mutex        sync.Mutex
-	used, earned map[string]int
-	end          time.Time
+	mutex          sync.Mutex
+	used           map[string]int // by request address and client
+	totals, earned map[string]int // by request address
+	end            time.Time
 }
 
 func (p *preflightCounts) earn(address string) {
@@ -87,21 +90,29 @@ func (p *preflightCounts) earn(address string) {
 // take counts a preflight, or returns for how long it is refused.
 func (p *preflightCounts) take(checks []Check, address string) (wait time.Duration) {
 	network, _ := AddressKey(address)
-	client := cmp.Or(addressInKeys(checks), network)
+	client := network + " " + cmp.Or(addressInKeys(checks), network)
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	if left := p.renew(); p.used[client] >= preflightAllowance+p.earned[network] {
+	left := p.renew()
+	share := preflightAllowance + p.earned[network]
+	if p.used[client] >= share || p.totals[network] >= preflightShares*share {
 		return left
 	}
 	p.used[client]++
+	p.totals[network]++
 	return 0
 }
 
 // renew begins the next minute if it is due. It returns the time until the minute ends.
 func (p *preflightCounts) renew() time.Duration {
 	now := time.Now()
-	if !now.Before(p.end) || max(len(p.used), len(p.earned)) > maxPreflightAddresses {
-		p.used, p.earned, p.end = map[string]int{}, map[string]int{}, now.Add(time.Minute)
+	if !now.Before(p.end) || max(len(p.totals), len(p.earned)) > maxPreflightAddresses {
+		p.used, p.totals, p.earned = map[string]int{}, map[string]int{}, map[string]int{}
+		p.end = now.Add(time.Minute)
+	}
+	// Clients can choose their keys, so many keys must not renew the totals.
+	if len(p.used) > maxPreflightAddresses {
+		clear(p.used)
 	}
 	return p.end.Sub(now)
 }

@@ -181,9 +181,21 @@ def test_counts_of_preflights_are_bounded_and_last_a_minute(
     assert passing() == 1
     monkeypatch.setattr("weir._cors.monotonic", lambda: 60)
     assert passing() == 1000
-    forwarded = (f"10.0.{at // 256}.{at % 256}/32" for at in range(10_000))
-    assert not any(preflights.count(key, "2001:db8::1") for key in forwarded)
+    addresses = (f"10.0.{at // 256}.{at % 256}" for at in range(10_000))
+    assert not any(preflights.count("a", address) for address in addresses)
     assert passing() == 1000
+
+
+@pytest.mark.parametrize("requests", [0, 1700])
+def test_a_flood_of_addresses_as_keys_ends(monkeypatch: pytest.MonkeyPatch, requests: int) -> None:
+    monkeypatch.setattr("weir._cors.monotonic", lambda: 0)
+    preflights, allowance = Preflights(), 1000 + requests
+    for _ in range(requests):
+        preflights.earn("192.0.2.1")
+    assert [preflights.count("192.0.2.2", "192.0.2.1") for _ in range(2800)].count(0) == allowance
+    assert preflights.count("a", "192.0.2.2") == 0
+    keys = (f"10.0.{at // 256}.{at % 256}/32" for at in range(12_000))
+    assert [preflights.count(key, "192.0.2.1") for key in keys].count(0) == 4 * allowance
 
 
 def test_flask_cors_serves_a_customer_if_the_plan_of_visitors_is_0(node: ScriptedNode) -> None:

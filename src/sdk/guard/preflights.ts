@@ -11,6 +11,8 @@ import type { WarningLog } from './warnings.ts'
 const MINUTE_MS = 60_000
 /** A page can send all its preflights before its first request. */
 const ALLOWANCE = 1_000
+/** Each request address has the preflights of this many clients, whatever its keys are. */
+const SHARES = 5
 /** With more addresses, the next minute begins early. A shared count would let a flood refuse them all. */
 const ADDRESSES_MAX = 10_000
 
@@ -54,7 +56,9 @@ export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Ans
 
 /** Each address has 1,000 preflights a minute, and one more for each of its requests that passes. */
 export class Preflights {
+  /** By request address and client. The other counts are by request address. */
   readonly #used = new Map<string, number>()
+  readonly #totals = new Map<string, number>()
   readonly #earned = new Map<string, number>()
   readonly #warnings: WarningLog
   #minuteEndMs = 0
@@ -100,11 +104,14 @@ export class Preflights {
     const leftMs = this.#renew()
     const network = addressKey(address) ?? ''
     // Behind a proxy, only the key may have the address of the client.
-    const client = steps.map(({ key }) => addressKey(key.split('/')[0])).find(Boolean) ?? network
+    const named = steps.map(({ key }) => addressKey(key.split('/')[0])).find(Boolean) ?? network
+    const client = `${network} ${named}`
+    const share = ALLOWANCE + (this.#earned.get(network) ?? 0)
     const used = this.#used.get(client) ?? 0
-    if (used >= ALLOWANCE + (this.#earned.get(network) ?? 0))
-      return this.#deny(steps[0] as Step, leftMs)
+    const total = this.#totals.get(network) ?? 0
+    if (used >= share || total >= SHARES * share) return this.#deny(steps[0] as Step, leftMs)
     this.#used.set(client, used + 1)
+    this.#totals.set(network, total + 1)
     return undefined
   }
 
@@ -113,12 +120,15 @@ export class Preflights {
     const nowMs = performance.now()
     if (
       nowMs >= this.#minuteEndMs ||
-      Math.max(this.#used.size, this.#earned.size) > ADDRESSES_MAX
+      Math.max(this.#totals.size, this.#earned.size) > ADDRESSES_MAX
     ) {
       this.#used.clear()
+      this.#totals.clear()
       this.#earned.clear()
       this.#minuteEndMs = nowMs + MINUTE_MS
     }
+    // Clients can choose their keys, so many keys must not renew the totals.
+    if (this.#used.size > ADDRESSES_MAX) this.#used.clear()
     return Math.ceil(this.#minuteEndMs - nowMs)
   }
 

@@ -178,6 +178,32 @@ describe('the allowance', () => {
     expect(passing('10.0.0.1', `${OFFICE}/32`)).toBe(1)
   })
 
+  test.for([
+    [0, 5_000],
+    [1_200, 11_000],
+  ] as const)('ends a flood of addresses as keys, after %i requests', ([requests, passes]) => {
+    const { now, preflights, passing } = flood()
+    for (let at = 0; at < requests; at++) preflights.earn(OFFICE)
+    const keys = Array.from({ length: 12_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`)
+    const passed = keys.filter((key) => !preflights.admit([{ rule: 'api', key }], OFFICE))
+    expect([passed.length, passing(OFFICE)]).toEqual([passes, 0])
+    now.mockReturnValue(60_000)
+    expect(passing(OFFICE)).toBe(1_000)
+  })
+
+  test('is not used up by a key that names the address from elsewhere', () => {
+    const { passing } = flood()
+    expect([passing('192.0.2.2', OFFICE), passing(OFFICE)]).toEqual([1_000, 1_000])
+  })
+
+  test('of a busy proxy is not used up by one of its clients', () => {
+    const { preflights, passing } = flood()
+    for (let at = 0; at < 6_000; at++) preflights.earn('10.0.0.1')
+    for (let at = 0; at < 7; at++) passing('10.0.0.1', OFFICE)
+    const others = Array.from({ length: 6 }, (_, at) => passing('10.0.0.1', `198.51.100.${at}`))
+    expect([passing('10.0.0.1', OFFICE), others]).toEqual([0, Array(6).fill(1_100)])
+  })
+
   test.for(['earn', 'admit'])('renews after `%s` has seen more than 10,000 addresses', (method) => {
     const { preflights, passing } = flood()
     passing(OFFICE)
