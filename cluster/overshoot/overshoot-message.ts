@@ -55,8 +55,8 @@ export interface BucketHistory extends KeyRef {
   readonly index: number
   /** By the sender's clock. */
   readonly atMs: number
-  /** How long after `atMs` the bucket has drained. */
-  readonly busyMs: number
+  /** The part of the level that the counts do not show, as the time in which it drains. */
+  readonly uncountedMs: number
   /** Two numbers for each time in which it was empty: how long before `atMs` that ended, and how long it took. */
   readonly pauses: readonly number[]
 }

@@ -88,8 +88,8 @@ function decodeRumour(item: FrameReader): NearRumour {
 }
 
 function encodeHistory(history: BucketHistory): unknown[] {
-  const { rule, hashHi, hashLo, index, atMs, busyMs, pauses } = history
-  return [rule, hashHi, hashLo, index, atMs, busyMs, pauses]
+  const { rule, hashHi, hashLo, index, atMs, uncountedMs, pauses } = history
+  return [rule, hashHi, hashLo, index, atMs, uncountedMs, pauses]
 }
 
 function decodeHistory(item: FrameReader): BucketHistory {
@@ -99,7 +99,7 @@ function decodeHistory(item: FrameReader): BucketHistory {
     hashLo: item.uint32(),
     index: item.uint32(),
     atMs: item.uint(),
-    busyMs: item.uint(),
+    uncountedMs: item.uint(),
     pauses: item.uints(FRAME_PAUSE_NUMBERS_MAX),
   }
 }

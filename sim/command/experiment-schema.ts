@@ -108,8 +108,7 @@ const overshoot = Type.Object(
   },
   {
     title: 'a mapping with tokens or percent',
-    minProperties: 1,
-    maxProperties: 1,
+    oneOf: [{ required: ['tokens'] }, { required: ['percent'] }],
     additionalProperties: false,
   },
 )

@@ -34,3 +34,8 @@ test('the counts of pods that were replaced in a split last if the other side re
   expect(steps.join('; ')).toContain('deploy to 12; blue-green to 10; heal')
   expect(violations).toEqual([])
 }, 240_000)
+
+test('a token counts once if the history of its bucket arrives before its count', () => {
+  const { steps, violations } = playDay(248_894_307, 9, 1)
+  expect(violations, steps.join('; ')).toEqual([])
+}, 120_000)

@@ -52,7 +52,7 @@ const LARGEST = {
     ...KEY,
     index: 1,
     atMs: LARGE,
-    busyMs: LARGE + 2,
+    uncountedMs: LARGE + 2,
     pauses,
   }),
 } satisfies OvershootSyncMessage

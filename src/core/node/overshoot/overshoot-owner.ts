@@ -12,7 +12,7 @@ import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
-import { takeHistories } from './bucket-transfer.ts'
+import { takeHistories, unitsByCounts } from './bucket-transfer.ts'
 import { otherNodes } from './caps.ts'
 import type { KeyLister } from './key-lister.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
@@ -129,22 +129,22 @@ export class OvershootOwner {
 
   /** Continues a bucket of the former owner. `atMs` is the time of the history by this node's clock. */
   importHistory(history: BucketHistory, atMs: number, nowMs: number): void {
-    const { rule, hashHi: hi, hashLo: lo, index, busyMs, pauses } = history
+    const { rule, hashHi: hi, hashLo: lo, index, uncountedMs, pauses } = history
     const [state, key] = [this.#dependencies.limiter.rule(rule), { hi, lo }]
     const limit = state?.store.limits[index]
     if (!state?.hasOvershoot || !limit?.drainPerMs) return
     if (!state.isDeciding(key) && state.tables?.storeOf(key) !== undefined) return
     const time = this.#idleTimes.of(rule, state.store, key, nowMs)[index]
     time?.import(pauses, atMs)
-    const level = (atMs + busyMs - nowMs) * limit.drainPerMs
-    if (level <= 0) return
-    time?.onRaised(level, nowMs)
-    if (level <= (state.exactUseOf(key, nowMs)[index] ?? 0) * limit.tokenUnits + limit.drainPerMs)
-      return
+    if (uncountedMs === 0) return
     const store = state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, nowMs)
     if (use === undefined) return
+    // Counts that arrive later raise the level themselves.
+    const owed = unitsByCounts(store, use.row, index, nowMs) + uncountedMs * limit.drainPerMs
+    const level = Math.max(owed, store.level(use.row, index, nowMs))
     store.setLevel(use.row, index, level, nowMs)
+    time?.onRaised(level, nowMs)
     this.#lister.update(state, store, key, nowMs)
   }
 }
