@@ -341,3 +341,22 @@ test('a refused key is admitted at once again soon after a reset', () => {
   cluster.advance(6_500)
   expect(check(n2)).toMatchObject({ decidedBy: 'at_once', remaining: 19 })
 })
+
+test('in a small cluster, a slow caller sees each token that a bucket has not refilled', () => {
+  const { cluster, check } = start(policyOf(40, 1_800_000, 40))
+  const remaining = [n2, n3, n2].map((id) => {
+    cluster.advance(1_200)
+    return check(id).remaining
+  })
+  expect(remaining).toEqual([39, 38, 37])
+})
+
+test('in a small cluster, a key that moves to a tier whose quota it has used up is refused at once', () => {
+  const rate = policyOf(10, 1_000, 10)
+  const pro = [policyOf(100, 1_000, 100), limitBy(ALIGNED, 1_000, DAY_MS)]
+  const tiers = { limits: [rate, QUOTA], individualLimits: [pro], tierLimits: [pro] }
+  const { cluster, key, check } = start(rate, { rules: [{ ...ruleWith(rate), ...tiers }] })
+  cluster.check(n1, { key, cost: 20, limits: pro })
+  cluster.advance(3_000)
+  expect(check(n2).allowed).toBe(false)
+})

@@ -12,7 +12,7 @@ test('under `overshoot`, a check that brings a first-hit window has an exact `re
       const asked = cluster.node(at).checks.check({ rule: 'limits', key, limits })
       const { limit, remaining } = (await cluster.until(Promise.resolve(asked))) as RuleAnswer
       hits.push(limit - remaining)
-      await cluster.pause(500)
+      await cluster.pause(50)
     }
     return hits
   }

@@ -35,6 +35,8 @@ export const UNUSED: KeyLevel = { used: 0, freeAtMs: 0 }
 const HOUR_MS = 3_600_000
 /** Under a limit below an hour, a key is busy if it has used more than this part of the burst. */
 const BUSY_SHARE = 1 / 4
+/** A small cluster has few peers to inform. There a bucket is also busy if it needs longer than this to refill. */
+const BUSY_MS = 2_000
 
 export function shownLimit({ store, shownIndex }: RuleState): Limit {
   return store.limits[shownIndex] as Limit
@@ -50,9 +52,12 @@ export function quietTokens(state: RuleState, hasAllCounts: boolean): number {
   const limit = shownLimit(state)
   const { rate, burst } = limit.policy
   if (state.rule.hasNoHeaders) return Number.POSITIVE_INFINITY
-  // Also if the counts would do, because a peer may already take the cluster for large.
-  if (rate.periodMs < HOUR_MS && !limit.algorithm.opensOnFirstHit) return burst * BUSY_SHARE
-  return hasAllCounts && !isCounted(limit) ? 0 : Number.POSITIVE_INFINITY
+  const isListedExactly = hasAllCounts && !isCounted(limit)
+  if (rate.periodMs >= HOUR_MS || limit.algorithm.opensOnFirstHit)
+    return isListedExactly ? 0 : Number.POSITIVE_INFINITY
+  // Also for a window whose counts would do, because a peer may already take the cluster for large.
+  if (!isListedExactly) return burst * BUSY_SHARE
+  return Math.min(burst * BUSY_SHARE, (BUSY_MS * rate.count) / rate.periodMs)
 }
 
 function isCounted({ drainPerMs, algorithm }: Limit): boolean {

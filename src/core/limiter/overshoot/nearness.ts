@@ -67,6 +67,17 @@ export function isNearByCounts(
   })
 }
 
+/**
+ * For a node that has all counts. The owner's list judges a key by the tier of its last check, so it lacks a
+ * key that has just moved to a tier whose quota it has used up.
+ */
+export function isNearQuotaOfTier(state: RuleState, key: KeyHash, nowMs: number): boolean {
+  const isWindow = (index: number) => state.store.limits[index]?.drainPerMs === 0
+  if (!state.rule.tierLimits || !state.rule.limits.some((_, index) => isWindow(index))) return false
+  const usage = state.exactUseOf(key, nowMs)
+  return usage.some((used, index) => isWindow(index) && leavesLittle(state, index, used))
+}
+
 function leavesLittle(state: RuleState, index: number, usedTokens: number): boolean {
   return (state.store.limits[index] as Limit).policy.burst - usedTokens < nearTokens(state, index)
 }

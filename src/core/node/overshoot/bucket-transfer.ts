@@ -1,9 +1,9 @@
 import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { countedUnits } from '../../limiter/changes/derived-level.ts'
+import type { Limit } from '../../limiter/limit.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
-import type { Limit } from '../../limiter/limit.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { PARTITION_MULTIPLIED } from '../../limiter/store/key-table.ts'
 
@@ -35,7 +35,9 @@ export function takeHistories(
       if (store === undefined) time.recordUnused(nowMs)
       else time.record(store, row, index, nowMs)
       const isExact = store !== undefined && !store.table.hasFlag(row, PARTITION_MULTIPLIED)
-      const uncounted = isExact ? store.level(row, index, nowMs) - unitsByCounts(store, row, index, nowMs) : 0
+      const uncounted = isExact
+        ? store.level(row, index, nowMs) - unitsByCounts(store, row, index, nowMs)
+        : 0
       const history: BucketHistory = {
         rule,
         hashHi: key.hi,

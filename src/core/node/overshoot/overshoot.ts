@@ -15,7 +15,11 @@ import {
   shownLimit,
   UNUSED,
 } from '../../limiter/overshoot/key-level.ts'
-import { commonStates, mostUsedTokens } from '../../limiter/overshoot/nearness.ts'
+import {
+  commonStates,
+  isNearQuotaOfTier,
+  mostUsedTokens,
+} from '../../limiter/overshoot/nearness.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { ruleOfSharedTable } from '../../limiter/tables/shared-table.ts'
@@ -125,7 +129,8 @@ export class Overshoot {
     const { membership } = replica
     const id = keyId(key)
     if (cost === 0 || asksForUsage(check) || this.#adjustments.has(id)) return 'request'
-    const source = levelSourceOf(state, !membership.mode.wasPartialSince(nowMs - COPYING_MS))
+    const hasAllCounts = !membership.mode.wasPartialSince(nowMs - COPYING_MS)
+    const source = levelSourceOf(state, hasAllCounts)
     if (source === 'owner' && !state.rule.hasNoHeaders) return 'headers'
     const share = limitShare(replica, state, membership.self.id, nowMs)
     if (limitFraction(share.limit) < 1) return 'partition'
@@ -146,7 +151,8 @@ export class Overshoot {
     const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
     if (hasOtherLimits || !this.#ownerKnowsLimits(check, peer)) return 'key_limits'
     const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
-    return decision.remaining < 0 ? 'near_limit' : decision
+    const isNear = decision.remaining < 0 || (hasAllCounts && isNearQuotaOfTier(state, key, nowMs))
+    return isNear ? 'near_limit' : decision
   }
 
   /** The key's level by its source, with the tokens that this node holds and those of the check. */
