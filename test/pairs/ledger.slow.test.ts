@@ -126,3 +126,30 @@ test('a held check gets the tokens that a region has of a rule in shadow mode', 
   const file = { ...SEQUENCE.file, properties: { regions: 'lease', mode: 'shadow' } } as const
   expect((await play({ key: 'key-929', file, steps }, 2_442)).wrong).toEqual([])
 })
+
+test('the allotment of a holder that has restarted keeps no tokens from other regions', async () => {
+  const sequence: Sequence = {
+    key: 'key-240',
+    file: {
+      properties: { regions: 'lease' },
+      limits: {
+        free: [{ algorithm: 'calendar-window', rate: '60/month' }],
+        pro: [{ algorithm: 'calendar-window', rate: '90/month' }],
+      },
+      other: [{ rate: '60/30d' }],
+    },
+    steps: [
+      { action: 'toggle', property: 'regions' },
+      { action: 'toggle', property: 'regions' },
+      { action: 'budget', node: 2, cost: 5, isJoint: false },
+      { action: 'check', node: 1, cost: 51, isJoint: false, isHeld: false, asksUsage: true },
+      { action: 'read', node: 1, asksUsage: false },
+      { action: 'set key', node: 2, limits: [{ algorithm: 'calendar-window', rate: '90/month' }] },
+      { action: 'budget', node: 0, cost: 3, isJoint: false },
+      { action: 'check', node: 1, cost: 7, isJoint: false, isHeld: false, asksUsage: false },
+      { action: 'restart', node: 1 },
+      { action: 'check', node: 2, cost: 9, isJoint: false, isHeld: false },
+    ],
+  }
+  expect((await LEDGER.play(sequence, 726_400_098)).wrong).toEqual([])
+})

@@ -46,6 +46,8 @@ import {
  */
 export interface IssuedAllotment extends AllotmentReport {
   readonly node: NodeId
+  /** The holder's process, if this node knows it. */
+  readonly incarnation: number | undefined
   readonly reportedMs: number
   readonly untilMs: number
   /** What the holder was asked since its report. */
@@ -260,6 +262,7 @@ export class AllotmentLedger {
       reportedMs: nowMs - (isEnvoy || report.share > 0 ? ALLOTMENT_TRANSIT_MS : 0),
       untilMs: nowMs + ALLOTMENT_MS,
       node,
+      incarnation: membership.record(node)?.incarnation,
       share: Math.max(report.share, share),
       limitsId: limitsIdOf(limits),
     }
@@ -338,13 +341,16 @@ export class AllotmentLedger {
   }
 
   /**
-   * An allotment ends early when its node is known to be gone. That of an Envoy does not, because
+   * An allotment ends early when its process is known to be gone. That of an Envoy does not, because
    * the Envoy continues to admit requests without the node.
    */
-  #mayBeInUse({ node, proxy, untilMs }: IssuedAllotment, nowMs: number): boolean {
+  #mayBeInUse({ node, incarnation, proxy, untilMs }: IssuedAllotment, nowMs: number): boolean {
     if (nowMs >= untilMs) return false
     const { membership } = this.#replica
-    return proxy !== NO_PROXY || membership.possiblyAlive().has(node) || !membership.record(node)
+    const record = membership.record(node)
+    if (proxy !== NO_PROXY || record === undefined) return true
+    const hasRestarted = incarnation !== undefined && record.incarnation > incarnation
+    return !hasRestarted && membership.possiblyAlive().has(node)
   }
 
   #ensureKey(key: KeyHash, isPerRegion: boolean): AllotmentsOfKey | undefined {
@@ -397,6 +403,7 @@ export class AllotmentLedger {
     if (known === undefined) return
     const allotment = {
       ...transferred,
+      incarnation: this.#replica.membership.record(transferred.node)?.incarnation,
       reportedMs: nowMs - ALLOTMENT_TRANSIT_MS,
       untilMs: nowMs + forMs,
       limitsId: this.#limitsIdOfRule(transferred.rule),
