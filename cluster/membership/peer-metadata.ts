@@ -152,14 +152,22 @@ export class PeerMetadataTable {
   setRulesVersion(rules: string, counters?: NodeCounters): void {
     if (this.#own === undefined) return
     this.#own = { ...this.#own, rules, ...(counters && { counters }) }
-    for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
+    this.#sendChange()
   }
 
   /** This node will leave soon: see `DrainCopies`. */
   setDraining(): void {
     if (this.#own === undefined || this.#own.isDraining) return
     this.#own = { ...this.#own, isDraining: true }
-    for (const peer of this.#membership.linkedPeers()) this.onLinkUp(peer)
+    this.#sendChange()
+  }
+
+  /** A linked peer that is no member yet has the former description, and gets none when it becomes one. */
+  #sendChange(): void {
+    const peers = new Set(this.#membership.linkedPeers())
+    for (const [peer, { protocolVersion }] of this.#entries)
+      if (protocolVersion !== undefined && !this.placesKeysDifferently(peer)) peers.add(peer)
+    for (const peer of peers) this.onLinkUp(peer)
   }
 
   setView(peer: NodeId, view: number, nowMs: number): void {

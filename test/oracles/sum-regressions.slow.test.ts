@@ -49,3 +49,34 @@ test(
   },
   TIMEOUT_MS,
 )
+
+test(
+  'a node without a copy finds the use in a former tier directly after all nodes have restarted',
+  async () => {
+    const check = { action: 'check', key: 'a728', tier: 'free' } as const
+    const sequence: Sequence = {
+      nodes: 9,
+      algorithm: 'fixed-window',
+      isLocal: false,
+      mayExceed: false,
+      hasBillingDay: false,
+      tiers: 'apart',
+      limits: { free: 120, pro: 150 },
+      steps: [
+        { action: 'mistake', arrivals: ['replace', 'replace', 'rolling'] },
+        { ...check, cost: 47, node: 8 },
+        { ...check, action: 'refund', cost: 7, node: 2 },
+        { ...check, cost: 0, node: 7 },
+        { ...check, cost: 9, node: 3 },
+        { action: 'change', edit: { tiers: 'none' }, arrival: 'disk', node: 8, traffic: [] },
+        { ...check, action: 'use up', cost: 36, node: 0 },
+      ],
+    }
+    await runOracle(
+      'sum',
+      { ...sumModel(), draw: () => sequence },
+      { firstSeed: 726_400_103, sequences: 1 },
+    )
+  },
+  TIMEOUT_MS,
+)

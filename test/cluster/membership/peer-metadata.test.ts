@@ -34,6 +34,22 @@ describe('the settings of a node', () => {
     expect(takeSent(outbox)).toEqual([['n3', changed]])
   })
 
+  it('reach a linked peer that is no member yet when they change, unless it is refused', () => {
+    const outbox = new Outbox()
+    const metadata = new PeerMetadataTable(SETTINGS, linked(), outbox)
+    for (const peer of [n2, n3]) metadata.setProtocolVersion(peer, OLDEST_PROTOCOL_VERSION)
+    metadata.setDescription(n3, { ...SETTINGS, release: '0.5.0' })
+    takeSent(outbox)
+    const changed = { type: 'settings', ...SETTINGS, rules: 'xyz' }
+    metadata.setRulesVersion('xyz')
+    expect(takeSent(outbox)).toEqual([['n2', changed]])
+    metadata.setDraining()
+    expect(takeSent(outbox)).toEqual([['n2', { ...changed, isDraining: true }]])
+    metadata.onLinkDown(n2)
+    metadata.setRulesVersion('abc')
+    expect(takeSent(outbox)).toEqual([])
+  })
+
   it('are not sent if there are none', () => {
     const outbox = new Outbox()
     const metadata = new PeerMetadataTable(undefined, linked(n2), outbox)
