@@ -66,14 +66,9 @@ const validators = compiledValidators(forNode)
 /** Nodes keep their source text in memory, and editors read the comments of the types. */
 const comments = { jsdoc: false }
 
-const threads = {
-  worker: 'sim/command/workers/worker.ts',
-  'rules-worker': 'src/rules/loading/rules-worker.ts',
-}
-
 const program = await build({
   ...forNode,
-  input: { main: 'src/cli/main.ts', ...threads, ...libraryEntries() },
+  input: { main: 'src/cli/main.ts', ...libraryEntries() },
   output: { comments },
   plugins: [
     http,
@@ -98,13 +93,16 @@ const commonJs = await build({
   },
 })
 
-// Threads of the executable file cannot import other files, so it gets each as one file. These copies
-// stay out of the npm package, which they would make half a megabyte larger.
-const wholeThreads = await Promise.all(
-  Object.entries(threads).map(([name, source]) =>
+// Threads of the executable file cannot import other files.
+const threads = [
+  { worker: 'sim/command/workers/worker.ts' },
+  { 'rules-worker': 'src/rules/loading/rules-worker.ts' },
+]
+const workers = await Promise.all(
+  threads.map((input) =>
     build({
       ...forNode,
-      input: { [name]: source },
+      input,
       plugins: [http, validators],
       output: { codeSplitting: false, comments },
     }),
@@ -132,6 +130,7 @@ replaceFiles(
   new Map([
     ...contentsOf(program),
     ...contentsOf(commonJs),
+    ...workers.flatMap(contentsOf),
     ...contentsOf(page).map(([path, content]) => [`ui/${path}`, content]),
     ...['index.html', 'icon.svg'].map((name) => [
       `ui/${name}`,
@@ -140,7 +139,6 @@ replaceFiles(
     ['ui/style.css', Buffer.concat(styles)],
   ]),
 )
-replaceFiles(resolve(root, 'dist/threads'), new Map(wholeThreads.flatMap(contentsOf)))
 
 function contentsOf({ output }) {
   return output.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source])

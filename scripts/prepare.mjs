@@ -31,7 +31,7 @@ const BUNDLE_INPUTS = [
   'package.json',
   'node_modules/.package-lock.json',
 ]
-const BUNDLE_OUTPUTS = ['dist/bin', 'dist/threads']
+const BUNDLE_OUTPUTS = ['dist/bin']
 /** Has the fingerprints of both, as of the last build. */
 const BUNDLE_RECORD = resolve(root, 'dist/bundled.txt')
 

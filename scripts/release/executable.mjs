@@ -24,12 +24,7 @@ export function buildExecutable({ node, builder = node, output }) {
       output,
       useVfs: true,
       disableExperimentalSEAWarning: true,
-      assets: {
-        'package.json': join(root, 'package.json'),
-        ...modulesIn(join(root, 'dist/bin')),
-        // These replace the threads that import other files.
-        ...modulesIn(join(root, 'dist/threads')),
-      },
+      assets: { 'package.json': join(root, 'package.json'), ...modules() },
     }),
   )
   execFileSync(builder, ['--build-sea', config], { stdio: ['ignore', 'ignore', 'inherit'] })
@@ -38,7 +33,8 @@ export function buildExecutable({ node, builder = node, output }) {
 }
 
 /** The files of the program by their paths in the executable file. */
-function modulesIn(folder) {
+function modules() {
+  const folder = join(root, 'dist/bin')
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })
   const paths = files
     .filter((file) => file.isFile())
