@@ -27,18 +27,22 @@ const SWARM = 'swarm'
 const NODES_MAX = 10
 
 /** Runs a trial with all oracles and its bound. Returns the violations, the first one first. */
-export function examine({ name, seed }: Trial): readonly Violation[] {
+export function examine(trial: Trial): readonly Violation[] {
+  try {
+    return play(trial)
+  } catch (error) {
+    const what = error instanceof Error ? error.message : String(error)
+    return [{ invariant: 13, oracle: 'no exception', atMs: 0, what }]
+  }
+}
+
+function play({ name, seed }: Trial): readonly Violation[] {
   if (name === FLEET_DAY) return playDay(seed, 2 * NODES_MAX).violations
   if (name === OVERSHOOT_RUN) return playOvershoot(seed, 2 * NODES_MAX).violations
   if (name === PER_NODE_RUN) return playOvershoot(seed, 3 * NODES_MAX, true).violations
   if (name === NUMBERS_RUN) return playNumbers(seed).violations
   const { experiment, bound } = experimentOf(name, seed)
-  try {
-    return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations
-  } catch (error) {
-    const what = error instanceof Error ? error.message : String(error)
-    return [{ invariant: 13, oracle: 'no exception', atMs: 0, what }]
-  }
+  return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations
 }
 
 function experimentOf(name: string, seed: number): { experiment: Experiment; bound: BoundOf } {
