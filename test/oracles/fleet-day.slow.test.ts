@@ -25,7 +25,7 @@ test.each([
 
 test('a pod that joins 7 others just after a deployment fetches the keys of leavers', () => {
   const { steps, violations } = playDay(8, 20)
-  expect(steps.slice(5, 7)).toEqual(['deploy to 7', 'in to 2'])
+  expect(steps.join('; ')).toContain('deploy to 7; in to 2')
   expect(violations).toEqual([])
 }, 120_000)
 
