@@ -240,7 +240,11 @@ class Run {
     this.#useRareAccounts()
     world.runFor(2 * this.#setting.delayMs + 1)
     const { overshoot: _, ...counter } = rule
-    world.changeRule({ atMs: 0, rule: { ...counter, isIdle: true, isMissing: true } })
+    const missing = { ...counter, isIdle: true, isMissing: true } as const
+    // One pod is first, so reports reach it from pods that still have the rule.
+    world.changeRule({ atMs: 0, node: this.#anyPod, rule: missing })
+    world.runFor(600)
+    world.changeRule({ atMs: 0, rule: missing })
     world.runFor(this.#random.nextInt(3_000))
     world.changeRule({ atMs: 0, rule })
   }

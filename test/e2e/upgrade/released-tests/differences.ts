@@ -123,7 +123,7 @@ export const REPAIRS: readonly Repair[] = [
 
 /** A run in which fewer tests pass has lost files. */
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
-  vitest: 1_280,
+  vitest: 1_520,
   'long vitest': 461,
   pytest: 630,
   'go test': 52,
