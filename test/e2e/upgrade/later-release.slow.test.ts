@@ -23,9 +23,9 @@ const LATER_RELEASES: Readonly<Record<string, Edit>> = {
   },
   'a further kind of message': {
     file: 'src/runtime/cluster/peer-messages.ts',
-    find: 'transport.send(outbound.to, this.#encoder.encode(outbound.message, version))',
-    replace: `transport.send(outbound.to, this.#encoder.encode(outbound.message, version))
-      transport.send(outbound.to, Uint8Array.of(0x92, version, 99))`,
+    find: 'else transport.broadcast(frame)',
+    replace: `else transport.broadcast(frame)
+      if (isDirect) transport.send(outbound.to, Uint8Array.of(0x92, version, 99))`,
   },
   'a higher protocol version': {
     file: 'cluster/wire/protocol-version.ts',

@@ -126,5 +126,5 @@ export const PASSED_MIN: Readonly<Record<Runner, number>> = {
   vitest: 1_520,
   'long vitest': 461,
   pytest: 630,
-  'go test': 52,
+  'go test': 57,
 }
