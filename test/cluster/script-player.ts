@@ -201,12 +201,14 @@ function describe(message: Message): string {
 }
 
 function describeSync(message: OvershootSyncMessage): string[] {
-  const { stage, reports, acknowledgedId, returnedIds, nearKeys } = message
+  const { stage, reports, acknowledgedId, returnedIds, nearKeys, busyKeys = [] } = message
+  const near = nearKeys.length - busyKeys.length
   return [
     stage,
     ...reports.map(({ id, cost }) => `report ${id} of cost ${cost}`),
     ...(acknowledgedId > 0 ? [`acknowledges ${acknowledgedId}`] : []),
     ...returnedIds.map((id) => `returns ${id}`),
-    ...(nearKeys.length > 0 ? [`near keys: ${nearKeys.length}`] : []),
+    ...(near > 0 ? [`near keys: ${near}`] : []),
+    ...busyKeys.map(({ used }) => `a key has used ${used}`),
   ]
 }
