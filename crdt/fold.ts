@@ -78,6 +78,40 @@ export function fold(
   return level
 }
 
+/**
+ * The counterpart of `fold`: the lowest level that the counts allow. The meter is empty at the horizon, and
+ * the tokens of a slice count at its start, but not before `notBeforeMs`. So the result is never above the
+ * true level, and it only falls if counts are missing.
+ */
+export function lowestFold(
+  counters: SlicedCounters,
+  rings: readonly number[],
+  meter: Meter,
+  nowMs: number,
+  notBeforeMs = 0,
+  credits: readonly number[] = NO_RINGS,
+  debts?: DebtRings,
+): number {
+  const { slicing } = counters
+  const newest = newestSlice(counters, rings, sliceAt(slicing, nowMs))
+  const debtSinceMs = meter.sinceMs ?? Number.NEGATIVE_INFINITY
+  let [level, cursorMs] = [0, 0]
+  for (let slice = oldestLive(slicing, newest); slice <= newest; slice++) {
+    const tokens = counters.sum(rings, slice) - counters.sum(credits, slice)
+    if (tokens <= 0) continue
+    const [startMs, endMs] = [slice * slicing.sliceMs, (slice + 1) * slicing.sliceMs]
+    const usedMs = Math.min(nowMs, notBeforeMs < endMs ? Math.max(startMs, notBeforeMs) : startMs)
+    level = Math.max(0, level - meter.drainPerMs * (usedMs - cursorMs))
+    cursorMs = usedMs
+    const levelMax = Math.max(level, meter.capacityUnits)
+    const owed = owedTokens(counters, debts, slice, tokens)
+    level += (tokens - owed) * meter.tokenUnits
+    if (level > levelMax && startMs <= debtSinceMs) level = levelMax
+    level += owed * meter.tokenUnits
+  }
+  return Math.max(0, level - meter.drainPerMs * (nowMs - cursorMs))
+}
+
 /** Reduces the tokens of a slice to its debt and those that fit into `room`. Returns their units. */
 function fill(elsewhere: SlicedTokens, slice: number, room: number, tokenUnits: number): number {
   const { first, tokens, owed } = elsewhere

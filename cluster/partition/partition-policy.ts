@@ -16,8 +16,12 @@ import { heartbeatTimeoutMs } from '../timing.ts'
  * | `share`    | share W                   | share W                                            |
  * | `open`     | full                      | full                                               |
  * | `closed`   | nothing without a majority, else full                                          ||
+ * | `fair`     | full, but share W for keys that have run into a limit                          ||
+ *
+ * Under `fair`, a majority that misses only one member has the full limit for all keys, because that member
+ * is nearly always a lost machine.
  */
-export type PartitionPolicy = 'majority' | 'share' | 'open' | 'closed'
+export type PartitionPolicy = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 
 /**
  * How members are weighed: equally, or by their demand before the partition (`weight-tables.ts`).
@@ -43,7 +47,7 @@ export interface ReachableMembers {
   readonly votes?: { readonly share: PartitionShare; readonly hasMajority: boolean }
   /** Default: `PARTITION_HOLD_MS`. */
   readonly holdMs?: number
-  /** True if all unreached members are `presumed ended`. The policy `majority` then acts like `open`. */
+  /** True if all unreached members are `presumed ended`. `majority` and `fair` then act like `open`. */
   readonly arePresumedEnded?: boolean
 }
 
@@ -51,12 +55,14 @@ export interface ReachableMembers {
  * - `unpartitioned`: all members that may be alive are reachable.
  * - `full`: the full limit although the network is partitioned.
  * - `share`: this share of the limit.
+ * - `fair`: this share for keys that have run into a limit, and the full limit for all others.
  * - `closed`: nothing.
  */
 export type PartitionLimit =
   | { readonly type: 'unpartitioned' }
   | { readonly type: 'full' }
   | { readonly type: 'share'; readonly share: PartitionShare }
+  | { readonly type: 'fair'; readonly share: PartitionShare }
   | { readonly type: 'closed' }
 
 export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers): PartitionLimit {
@@ -74,6 +80,10 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
       return isAboveHalf ? { type: 'full' } : { type: 'closed' }
     case 'share':
       return share
+    case 'fair':
+      if (reach.arePresumedEnded || (hasMajority && members - reached === 1))
+        return { type: 'full' }
+      return { type: 'fair', share: weight }
     case 'majority':
       if (reach.arePresumedEnded) return { type: 'full' }
       return hasMajority && partitionedForMs >= holdMs ? { type: 'full' } : share
@@ -85,11 +95,13 @@ export function isStrict(policy: PartitionPolicy | undefined): boolean {
   return policy === 'closed' || policy === 'share'
 }
 
-/** The enforced fraction of the limit, from 0 to 1. */
-export function limitFraction(limit: PartitionLimit): number {
+/** The enforced fraction of the limit, from 0 to 1. `isAtLimit`: for a key that has run into it. */
+export function limitFraction(limit: PartitionLimit, isAtLimit = false): number {
   switch (limit.type) {
     case 'share':
       return limit.share.reached / limit.share.members
+    case 'fair':
+      return isAtLimit ? limit.share.reached / limit.share.members : 1
     case 'closed':
       return 0
     default:
@@ -110,7 +122,7 @@ export interface TokenRate {
  *
  *     share, closed   (1 - 1/N)·(B + R·t) + unreached·R·s    admitted before it is noticed
  *     majority        the same + R/2·(T - hold)⁺             less than half continues beside the majority
- *     open            unreached·(B + R·T)                    at worst, each unreached member is alone
+ *     open, fair      unreached·(B + R·T)                    at worst, each unreached member is alone
  *
  * With weights by demand, the owner's side may have almost no weight: then 1 replaces 1 - 1/N.
  */
@@ -124,7 +136,8 @@ export function overshootBound(
   const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   const { tokensPerMs, burst } = rate
   const unreached = members - reached
-  const isOpen = policy === 'open' || (policy === 'majority' && reach.arePresumedEnded)
+  const isOpen =
+    policy === 'open' || policy === 'fair' || (policy === 'majority' && reach.arePresumedEnded)
   if (isOpen) return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
   const silentMs = heartbeatTimeoutMs(gossipIntervalMs, isLarge)

@@ -82,10 +82,16 @@ export class ReplicaSets {
    */
   hasCounts(hashHi: number, nowMs: number): boolean {
     if (!this.#membership.mode.isPartial) return true
-    const { self, placement, ring } = this.#membership
-    if (!this.replicas(hashHi).includes(self.id)) return false
+    return (
+      this.replicas(hashHi).includes(this.#membership.self.id) && this.reachesCopy(hashHi, nowMs)
+    )
+  }
+
+  /** False if all replicas of a key are on the other side of a split. */
+  reachesCopy(hashHi: number, nowMs: number): boolean {
+    const { mode, placement, ring } = this.#membership
     const unreachable = this.#membership.unreachable(nowMs)
-    if (unreachable.size === 0) return true
+    if (!mode.isPartial || unreachable.size === 0) return true
     const [{ view }, ids] = [placement, [...unreachable.keys()]]
     if (this.#wholeRing.view !== view || !isSameList(this.#wholeRing.ids, ids))
       this.#wholeRing = { view, ids, placement: ring.placementOf([...placement.members, ...ids]) }

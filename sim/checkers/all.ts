@@ -29,6 +29,7 @@ import { answerDeadline } from './limits/answer-deadline.ts'
 import { boundedOvershoot } from './limits/bounded-overshoot.ts'
 import { exactAnswers } from './limits/exact-answers.ts'
 import { healthyExactness } from './limits/healthy-exactness.ts'
+import { honestCustomers } from './limits/honest-customers.ts'
 import { leaseLimits } from './limits/lease-limits.ts'
 import { noStarvation } from './limits/no-starvation.ts'
 import { rateAfterRecovery } from './limits/rate-after-recovery.ts'
@@ -104,6 +105,7 @@ export const ORACLES: readonly Oracle[] = [
   quotaUse,
   reportsCountOnce,
   atOnceNeedsWholeLimit,
+  honestCustomers,
 ]
 
 /** The oracles of the invariants that allow for the overshoot of faults. */

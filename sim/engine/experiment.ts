@@ -42,7 +42,9 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly safetyMs: number
 }
 
-export const POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
+/** The policies for splits that treat all keys alike. */
+export const UNIFORM_POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
+export const POLICIES: readonly OnPartition[] = [...UNIFORM_POLICIES, 'fair']
 
 /** After this time all nodes of a new cluster have joined and hold the same state. */
 export const READY_MS = 4_000
@@ -65,6 +67,10 @@ export function leasedRulesOf(experiment: Experiment): Set<string> {
  */
 export function hasQuotas({ envoyChanges = [] }: Experiment, rule: string): boolean {
   return envoyChanges.some((change) => change.rule === rule)
+}
+
+export function isFair({ rules }: Pick<Experiment, 'rules'>, rule: string): boolean {
+  return rules.some(({ name, onPartition }) => name === rule && onPartition === 'fair')
 }
 
 /** How long the work of a rule may wait for its slot. */
@@ -122,4 +128,18 @@ export function nodesNamedIn(fault: Fault): readonly NodeId[] {
   if ('from' in fault) return [fault.from, fault.to]
   if ('a' in fault) return [fault.a, fault.b]
   return 'sides' in fault ? fault.sides.flat() : []
+}
+
+/** The maximum difference between two clocks at any time. */
+export function clockSpreadMs(experiment: Experiment): number {
+  const { clockOffsetsMs = [], nodes } = experiment
+  const offsets = Array.from({ length: nodes }, (_, index) => clockOffsetsMs[index] ?? 0)
+  return Math.max(...offsets) - Math.min(...offsets) + clockStepsMs(experiment)
+}
+
+export function clockStepsMs({ faults }: Experiment): number {
+  return faults.reduce(
+    (sum, fault) => (fault.type === 'clock-step' ? sum + Math.abs(fault.byMs) : sum),
+    0,
+  )
 }

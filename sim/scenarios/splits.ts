@@ -50,13 +50,14 @@ export const SPLIT_FORMULAS: Readonly<Record<OnPartition, string>> = {
   closed: UNDETECTED_SPLIT_FORMULA,
   majority: `${UNDETECTED_SPLIT_FORMULA} + (1 - W_maj)·R·(T - hold)`,
   open: '(P - 1)(B + R·T)',
+  fair: '(P - 1)(B + R·T)',
 }
 
 export function boundOfSplit(sides: Sides, splitS: number): (setting: ClusterSetting) => number {
   return ({ nodes, onPartition }) => {
     const sizes = sides(nodesOf({ nodes })).map((side) => side.length)
     const others = sizes.length - 1
-    if (onPartition === 'open') return others * (B + R * splitS)
+    if (onPartition === 'open' || onPartition === 'fair') return others * (B + R * splitS)
     const [ownerSide] = sizes as [number]
     const otherShare = 1 - ownerSide / nodes
     const detectedS = Math.min(SUSPECT_S, splitS + GOSSIP_DELAY_S)

@@ -9,6 +9,7 @@ import type { Fault } from '../engine/faults/fault.ts'
 import type { NetworkOptions } from '../engine/network/network.ts'
 import { mixedStream, randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
+import { drawHonestExperiment, drawsHonestCustomers, withFairPolicy } from './draw-fair.ts'
 import { drawFaults } from './draw-faults.ts'
 import {
   withDrainsAndDebts,
@@ -41,7 +42,7 @@ export interface DrawOptions {
 const DEFAULT_NODES = 5
 /** Recorded runs and tests rely on the first seeds, so these draw only rules, load and faults. */
 const RECORDED_SEEDS = 100
-/** Every fourth seed mixes many faults and features. The others draw one saturated key. */
+/** Every fourth seed mixes many faults and features. The others draw one saturated key, or customers within their limits. */
 export const MIXED_EVERY = 4
 const RUN_MS = 60_000
 const DEFAULT_SAFETY_MS = safetyMsIn(RUN_MS)
@@ -94,7 +95,8 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
   const isRecorded = seed <= RECORDED_SEEDS
   if (!isRecorded && seed % MIXED_EVERY !== 0 && safetyMs >= SATURATED_MS_MIN) {
-    return drawSaturatedExperiment(seed, nodes, safetyMs)
+    const draw = drawsHonestCustomers(seed) ? drawHonestExperiment : drawSaturatedExperiment
+    return draw(seed, nodes, safetyMs)
   }
   const kindRandom = mixedStream(seed, 'draw kind')
   const drawSpecial = isRecorded ? undefined : SPECIAL_DRAWS[kindRandom.nextInt(KINDS)]
@@ -106,7 +108,10 @@ export function drawExperiment(seed: number, options: DrawOptions = {}): Experim
   )
   const rules = isRecorded
     ? owned
-    : withOvershoot(withLocalMode(owned, mixedStream(seed, 'draw local mode')), seed, nodes)
+    : withFairPolicy(
+        withOvershoot(withLocalMode(owned, mixedStream(seed, 'draw local mode')), seed, nodes),
+        seed,
+      )
   const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }

@@ -2,10 +2,11 @@ import type { Random } from '../../cluster/random.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import type { EnvoyChange } from '../engine/envoys/envoys.ts'
-import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
+import { type Experiment, nodesOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import type { Flow } from '../engine/workload/workload.ts'
+import { withFairPolicy } from './draw-fair.ts'
 import { drawFaults } from './draw-regions.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -35,7 +36,7 @@ export function drawQuotaExperiment(seed: number, nodes: number, safetyMs: numbe
   const regionCount = nodes > 1 && chanceOneIn(4, random) ? 2 : 1
   const names = ids.map((_, index) => `r${index % regionCount}`)
   const regions = [...new Set(names)].map((name) => ids.filter((_, at) => names[at] === name))
-  const rule = drawRule(regionCount > 1, random)
+  const rule = withFairPolicy([drawRule(regionCount > 1, random)], seed)[0] as Rule
   const workload = chanceOneIn(2, random) ? [drawOtherChecks(rule, safetyMs, random)] : []
   const settles = workload[0]?.corrections?.some(({ type }) => type === 'settle')
   const sides = regionCount > 1 ? regions : ids.map((id) => [id])
@@ -80,7 +81,7 @@ function drawRule(hasRegions: boolean, random: Random): Rule {
   return {
     name: RULE,
     limits: pick(choices, random),
-    onPartition: pick(POLICIES, random),
+    onPartition: pick(UNIFORM_POLICIES, random),
     acceptsLimits: true,
     leases: regions !== 'each' && chanceOneIn(3, random),
     ...(regions && { regions }),

@@ -5,7 +5,7 @@ import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.t
 import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/leasing.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
-import { type Experiment, nodesOf, POLICIES } from '../engine/experiment.ts'
+import { type Experiment, nodesOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
@@ -130,7 +130,7 @@ function drawDividedRule(random: Random): Rule {
   return {
     name: RULE,
     limits: pick([[bucket], [bucket], [window], [bucket, window]], random),
-    onPartition: pick(POLICIES, random),
+    onPartition: pick(UNIFORM_POLICIES, random),
     regions: 'lease',
   }
 }

@@ -1,6 +1,6 @@
 import type { Random } from '../../cluster/random.ts'
 import type { Algorithm, LimitPolicy, Rate, Rule } from '../../src/core/limiter/policy.ts'
-import { POLICIES } from '../engine/experiment.ts'
+import { UNIFORM_POLICIES } from '../engine/experiment.ts'
 import { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -43,7 +43,7 @@ const ALGORITHMS = [
 export function drawRules(random: Random): Rule[] {
   return Array.from({ length: randomInt(1, RULES_MAX, random) }, (_, index) => {
     const limits = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () => drawLimit(random))
-    return { name: `rule-${index + 1}`, limits, onPartition: pick(POLICIES, random) }
+    return { name: `rule-${index + 1}`, limits, onPartition: pick(UNIFORM_POLICIES, random) }
   })
 }
 

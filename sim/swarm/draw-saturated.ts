@@ -1,9 +1,10 @@
 import type { Random } from '../../cluster/random.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { ratePerMs } from '../checkers/model/meter.ts'
-import { type Experiment, keyHashHexOf, POLICIES } from '../engine/experiment.ts'
+import { type Experiment, keyHashHexOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
 import { mixedStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
+import { withFairPolicy } from './draw-fair.ts'
 import { drawSingleFault } from './draw-faults.ts'
 import {
   withDrainsAndDebts,
@@ -56,7 +57,8 @@ export function drawSaturatedExperiment(
   const random = mixedStream(seed, 'draw saturated')
   const safetyMs = Math.min(safetyMsMax, SATURATED_MS_MAX)
   const isPlain = chanceOneIn(2, random)
-  const rule = withOvershoot([drawRule(isPlain, random)], seed, nodes)[0] as Rule
+  const drawn = withOvershoot([drawRule(isPlain, random)], seed, nodes)
+  const rule = withFairPolicy(drawn, seed)[0] as Rule
   const context = { seed, nodes, rules: [rule], safetyMs }
   const flood: Flow = {
     rule: rule.name,
@@ -100,7 +102,7 @@ function drawRule(isPlain: boolean, random: Random): Rule {
   const rule: Rule = {
     name: 'rule-1',
     limits: [drawAlgorithm(burst, pick(PERIODS_MS, random), random)],
-    onPartition: pick(POLICIES, random),
+    onPartition: pick(UNIFORM_POLICIES, random),
     leases: !isPlain && chanceOneIn(4, random),
   }
   return isPlain ? rule : (withLocalMode([rule], random)[0] as Rule)

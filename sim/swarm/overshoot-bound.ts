@@ -18,6 +18,8 @@ import {
 } from '../checkers/model/meter.ts'
 import type { BoundOf } from '../checkers/oracle.ts'
 import {
+  clockSpreadMs,
+  clockStepsMs,
   type Experiment,
   hasQuotas,
   isHashOf,
@@ -64,6 +66,9 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  *
  * With `overshoot: C`, the bound is C without faults. Each fault adds C to its own bound, and a killed
  * node also loses reports.
+ *
+ * Under `on_partition: fair`, the next decider of a bucket may assume that it is empty, whatever the demand is.
+ * And a second decider adds R·T for as long as it decides, like a side of a split under `open`.
  *
  * A decider may reserve slots for the time W that checks wait, so B stands for B + R·W.
  *
@@ -375,7 +380,16 @@ class FaultCost {
     const each = this.#burst + this.#unreplicatedTokens + this.#leasedTokensMax
     const isLate =
       network?.delay?.tail !== undefined || this.#demand.hedgeMsMin < roundTripMsMax(network)
-    return isLate ? (nodes - 1) * each : 0
+    return isLate ? (nodes - 1) * (each + this.#fairTokens(this.#experiment.safetyMs)) : 0
+  }
+
+  get #isFairBucket(): boolean {
+    return this.#rule.onPartition === 'fair' && isDraining(this.#policy)
+  }
+
+  /** What a second decider adds in this time. */
+  #fairTokens(forMs: number): number {
+    return this.#isFairBucket ? this.#perMs * forMs : 0
   }
 
   tokensMax(window: FaultWindow, windows: readonly FaultWindow[]): number {
@@ -386,9 +400,10 @@ class FaultCost {
     )
     const mayLoseRefunds = window.fault.type === 'slow' && this.#demand.hasRefunds
     const cost = this.#faultTokens(window, windows) + this.#allotmentTokens(window.fault)
+    const unknown = this.#isFairBucket ? this.#burst : 0
     return mayLoseRefunds
-      ? requested
-      : Math.min(requested, cost > 0 ? cost + this.#leasedTokensMax : 0)
+      ? requested + unknown
+      : Math.min(requested + unknown, cost > 0 ? cost + this.#leasedTokensMax : 0)
   }
 
   #faultTokens(window: FaultWindow, windows: readonly FaultWindow[]): number {
@@ -402,7 +417,9 @@ class FaultCost {
           fromMs - this.#staleMs,
           fromMs + TARGETED_CRASH_DELAY_MS,
         )
-        return Math.min(this.#burst, unsent) + this.#clockSkewTokens
+        return (
+          (this.#isFairBucket ? this.#burst : Math.min(this.#burst, unsent)) + this.#clockSkewTokens
+        )
       }
       case 'start':
         return (
@@ -421,7 +438,9 @@ class FaultCost {
           this.#experiment.nodes > 2 &&
           !windows.some((other) => other !== window && overlaps(window, other, RECOVERY_GRACE_MS))
         return isAlone
-          ? twoDecidersTokens + 2 * this.#clockSkewTokens
+          ? twoDecidersTokens +
+              this.#fairTokens(window.untilMs - fromMs) +
+              2 * this.#clockSkewTokens
           : this.#splitTokens(window, [1, 1])
       }
       case 'split':
@@ -495,18 +514,4 @@ function propagationMsMax({
 /** Without the slow packets of some networks. */
 function roundTripMsMax({ delay }: NonNullable<Experiment['network']> = {}): number {
   return 2 * (delay?.maxMs ?? DELAY_MS_MAX)
-}
-
-/** The maximum difference between two clocks at any time. */
-function clockSpreadMs(experiment: Experiment): number {
-  const { clockOffsetsMs = [], nodes } = experiment
-  const offsets = Array.from({ length: nodes }, (_, index) => clockOffsetsMs[index] ?? 0)
-  return Math.max(...offsets) - Math.min(...offsets) + clockStepsMs(experiment)
-}
-
-function clockStepsMs({ faults }: Experiment): number {
-  return faults.reduce(
-    (sum, fault) => (fault.type === 'clock-step' ? sum + Math.abs(fault.byMs) : sum),
-    0,
-  )
 }

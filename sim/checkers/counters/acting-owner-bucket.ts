@@ -1,8 +1,14 @@
 import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
-import { hasQuotas, leasedRulesOf, waitMsMaxOf } from '../../engine/experiment.ts'
+import {
+  type Experiment,
+  hasQuotas,
+  isFair,
+  leasedRulesOf,
+  waitMsMaxOf,
+} from '../../engine/experiment.ts'
 import { drainedInLease } from '../limits/lease-limits.ts'
 import { countRetentionMs, refillMs } from '../model/count-retention.ts'
-import { STEADY_AFTER_MS } from '../model/fault-timeline.ts'
+import { type FaultTimeline, STEADY_AFTER_MS } from '../model/fault-timeline.ts'
 import { heldEvents } from '../model/held-events.ts'
 import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
 import { isDraining, opensOnFirstHit, ROUNDING, ratePerMs } from '../model/meter.ts'
@@ -54,17 +60,29 @@ export const bucketSafety: Oracle = {
 
 /** Undefined if the bucket may differ from the events that the node holds. */
 function trueLevelOf(
-  { world, timeline, gossipIntervalMs }: OracleContext,
+  { world, experiment, timeline, gossipIntervalMs }: OracleContext,
   key: ReferenceKey,
   held: HeldKey,
 ): number | undefined {
   if (timeline.clocksDiffer || timeline.rulesDiffer || timeline.hasInflatedCounts) return undefined
+  if (mayBeEstimated(experiment, timeline, key, held)) return undefined
   if (held.mayHaveEvicted || opensOnFirstHit(held.limit.policy)) return undefined
   if (held.counts.some(({ node }) => timeline.wasSlow(node))) return undefined
   const events = heldEvents(key, held)
   const hasRestarts = world.nodeIds.some((id) => world.startCount(id) > 1)
   const levelMax = hasRestarts ? held.limit.policy.burst : debtTokensMax(held, gossipIntervalMs)
   return events === undefined || events.peakLevel > levelMax ? undefined : events.trueLevel
+}
+
+/** Under `on_partition: fair`, a node that has not decided all checks of a bucket assumes its lowest level. */
+function mayBeEstimated(
+  experiment: Experiment,
+  timeline: FaultTimeline,
+  key: ReferenceKey,
+  held: HeldKey,
+): boolean {
+  const wasDisturbed = timeline.lastDisturbanceMs > Number.NEGATIVE_INFINITY
+  return wasDisturbed && isFair(experiment, key.rule) && isDraining(held.limit.policy)
 }
 
 /**

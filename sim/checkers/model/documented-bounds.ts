@@ -33,7 +33,8 @@ export function splitOvershoot(
   gossipIntervalMs: number,
 ): number {
   const others = members - reached
-  if (policy === 'open') return Math.ceil(others * (burst + tokensPerMs * partitionedForMs))
+  if (policy === 'open' || policy === 'fair')
+    return Math.ceil(others * (burst + tokensPerMs * partitionedForMs))
   const perInterval = tokensPerMs * gossipIntervalMs
   const othersShare = isWeightedByDemand ? 1 : (members - 1) / members
   const majorityMs = policy === 'majority' ? Math.max(0, partitionedForMs - MAJORITY_AFTER_MS) : 0

@@ -12,6 +12,7 @@ import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import type { TableRow } from './changes/use-elsewhere.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
+import { keysToTransfer } from './fair/filled-buckets.ts'
 import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
 import { levelSourceOf } from './overshoot/key-level.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
@@ -345,7 +346,7 @@ export class Limiter {
     const levels = new LevelsWriter(levelNumbersMax, rulesMax, nowMs)
     for (const { store } of this.#ruleStates) {
       const { table } = store
-      for (const key of store.dirtyKeys.recentKeys()) {
+      for (const key of keysToTransfer(store, nowMs)) {
         if (!table.hasFlag(key, HEAD) || !isMoved(table.hi(key))) continue
         counts.addOwnRows(store, key, 0)
         levels.addKey(store.ofKey(key), key)

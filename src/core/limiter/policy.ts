@@ -44,7 +44,7 @@ export interface LimitPolicy {
 }
 
 /** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */
-export type OnPartition = 'majority' | 'share' | 'open' | 'closed'
+export type OnPartition = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 
 export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
 

@@ -83,7 +83,7 @@ export class AnswerBuilder {
 
   #consistency(
     state: RuleState,
-    { limit }: Decision,
+    { limit, type }: Decision,
     decider: DecidedBy,
     owner: NodeId,
     nowMs: number,
@@ -105,12 +105,14 @@ export class AnswerBuilder {
     const fallbackOvershoot = isFallback ? policy.burst : 0
     const hasAllotments = state.hasAllotments && this.#replica.regions.areKnown
     const ofAllotments = hasAllotments ? allotmentsOvershoot(tokenRate(policy)) : 0
+    // Under `fair`, only a refusal shows that the key has the share.
+    const weight = limitFraction(share.limit, type === 'refused')
     if (share.allMembersReachable) {
       return {
         decidedBy,
         consistency: isFallback ? 'degraded' : 'exact',
         overshootBound: isFallback ? fallbackOvershoot + ofAllotments : 0,
-        weight: isFallback ? limitFraction(share.limit) : 1,
+        weight: isFallback ? weight : 1,
       }
     }
     return {
@@ -118,7 +120,7 @@ export class AnswerBuilder {
       consistency: 'partitioned',
       overshootBound:
         fallbackOvershoot + ofAllotments + this.#partitionOvershoot(state, policy, nowMs),
-      weight: limitFraction(share.limit),
+      weight,
     }
   }
 

@@ -1,9 +1,12 @@
+import type { Replica } from '../../../cluster/replica.ts'
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import type { Decision } from '../limiter/decision.ts'
-import type { KeyHash } from '../limiter/key-hash.ts'
+import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { openAccount } from './account.ts'
 import type { Allotments } from './allotments/allotments.ts'
+import { recordDecision } from './fair/fair-share.ts'
+import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { adjustWithShare, decideWithShare, type LimitShare } from './limit-share.ts'
 import type { ModifierSource } from './modifier-source.ts'
 import type { Overshoot } from './overshoot/overshoot.ts'
@@ -11,6 +14,8 @@ import type { CountedCheck } from './pending-checks.ts'
 
 /** The parts of a node that take part in a decision. */
 interface DecidingNode {
+  readonly replica: Replica
+  readonly heardRefusals: HeardRefusals
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
   readonly overshoot: Overshoot
@@ -30,6 +35,11 @@ export function decideKey(
   overshoot?.lister.formerLimits.record(state, key)
   const unchanged = account && openAccount(state, key, check, account, nowMs)
   if (unchanged !== undefined) return unchanged
+  if (state.isFair && action === 'check' && cost > 0) {
+    const refusal = node.heardRefusals.refusalOf(state, key, nowMs)
+    if (refusal !== undefined && !node.replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
+    node.heardRefusals.passOn(state, key, nowMs)
+  } else if (action === 'reset' || action === 'refund') node.heardRefusals.remove(keyId(key))
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
   const decision =
@@ -38,6 +48,7 @@ export function decideKey(
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
+  if (state.isFair) recordDecision(state, key, action, decision, nowMs)
   overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
   return decision
 }

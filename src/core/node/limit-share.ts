@@ -18,6 +18,7 @@ import { decideWithModifiers, type Modifiers } from '../limiter/modifiers/modifi
 import { endSlots } from '../limiter/modifiers/slots.ts'
 import { DEFAULT_ON_PARTITION } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
+import { fairLimit } from './fair/fair-share.ts'
 
 /** The part of a rule's limits that this node may admit for a key. */
 export interface LimitShare {
@@ -75,10 +76,11 @@ export function decideWithShare(
   modifiers?: Modifiers,
 ): Decision {
   if (localModePeers !== undefined) return state.decideInLocalMode(key, cost, localModePeers, nowMs)
-  if (modifiers !== undefined && limit.type !== 'closed') {
-    return decideWithModifiers(state, key, cost, limit, modifiers, nowMs)
-  }
-  return limit.type === 'closed' ? partitionClosedDecision() : state.decide(key, cost, nowMs, limit)
+  if (limit.type === 'closed') return partitionClosedDecision()
+  const ofKey = limit.type === 'fair' ? fairLimit(state, key, limit.share, nowMs) : limit
+  return modifiers === undefined
+    ? state.decide(key, cost, nowMs, ofKey)
+    : decideWithModifiers(state, key, cost, ofKey, modifiers, nowMs)
 }
 
 /**

@@ -42,6 +42,7 @@ import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
 import { Compactor } from './compactor.ts'
 import { decideKey } from './decide-key.ts'
 import type { DisciplinedClock } from './disciplined-clock.ts'
+import type { HeardRefusals } from './fair/heard-refusals.ts'
 import {
   fromForwardedDecision,
   toForwardedDecision,
@@ -99,6 +100,7 @@ export class Node {
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
   readonly overshoot: Overshoot
+  readonly heardRefusals: HeardRefusals
   readonly shutdown: Shutdown
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #limiter: Limiter
@@ -148,10 +150,15 @@ export class Node {
     }
     this.#replica = new Replica(self, dependencies, options, nowMs)
     this.allotments = new Allotments(this.#limiter, this.#replica, this.modifiers)
+    this.#remoteDecisions = new RemoteDecisionCache(
+      options.gossipIntervalMs,
+      this.modifiers,
+      this.#replica.replicaSets,
+    )
+    this.heardRefusals = this.#remoteDecisions.heard
     this.overshoot = new Overshoot(this, options.gossipIntervalMs)
     this.shutdown = new Shutdown(this.#replica, this.overshoot.sync)
     this.#compactor = new Compactor(this.#limiter, this.#replica, options.compactAfterMs)
-    this.#remoteDecisions = new RemoteDecisionCache(options.gossipIntervalMs, this.modifiers)
     this.#answerBuilder = new AnswerBuilder(self, this.#replica, options.gossipIntervalMs)
   }
 

@@ -1,13 +1,15 @@
 import type { Action, Lease } from '../../../cluster/message.ts'
+import type { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
 import { LEASE_CACHE_SLOTS, REFUSAL_CACHE_SLOTS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { DecidedBy } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
-import type { KeyHash } from '../limiter/key-hash.ts'
+import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { Rule } from '../limiter/policy.ts'
 import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { isOnlyAllotted } from './allotments/held-allotment.ts'
+import { HeardRefusals } from './fair/heard-refusals.ts'
 import { LeaseCache } from './lease-cache.ts'
 import type { ModifierSource } from './modifier-source.ts'
 
@@ -30,14 +32,21 @@ export interface CachedDecision {
  * limits that the check had, and end when the rules of a node or an adaptive limit change.
  */
 export class RemoteDecisionCache {
+  readonly heard = new HeardRefusals()
   readonly #refusals: RefusalCache
   readonly #leases = new LeaseCache(LEASE_CACHE_SLOTS)
   readonly #modifiers: Pick<ModifierSource, 'percentOf'>
+  readonly #replicaSets: ReplicaSets | undefined
   /** Decisions of checks from this time or before may belong to former limits. */
   #clearedMs = Number.NEGATIVE_INFINITY
 
   /** A refusal is repeated for at most `refusalTtlMs`. */
-  constructor(refusalTtlMs: number, modifiers: Pick<ModifierSource, 'percentOf'>) {
+  constructor(
+    refusalTtlMs: number,
+    modifiers: Pick<ModifierSource, 'percentOf'>,
+    replicaSets?: ReplicaSets,
+  ) {
+    this.#replicaSets = replicaSets
     this.#modifiers = modifiers
     this.#refusals = new RefusalCache(REFUSAL_CACHE_SLOTS, refusalTtlMs)
   }
@@ -47,7 +56,9 @@ export class RemoteDecisionCache {
     const { state, cost } = check
     const leased = this.#mayLease(state) && cost > 0 ? this.#spendLease(check, nowMs) : undefined
     if (leased !== undefined) return { decision: leased, decidedBy: 'lease' }
-    const refused = needsOwner ? undefined : this.#getRefusal(check, nowMs)
+    const refused = needsOwner
+      ? undefined
+      : (this.#getRefusal(check, nowMs) ?? this.#usedUp(check, nowMs))
     return refused && { decision: refused, decidedBy: 'cache' }
   }
 
@@ -70,13 +81,15 @@ export class RemoteDecisionCache {
    * refusal last too long.
    */
   addRefusal(check: RemoteCheck, refusal: Decision, askedMs: number, nowMs: number): void {
-    if (refusal.type !== 'refused' || refusal.reason !== 'over_limit') return
     const { state, key, cost } = check
-    if (isOnlyAllotted(refusal, cost)) return
+    if (refusal.type !== 'refused' && !state.isFair) return
     if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
+    const percent = this.#modifiers.percentOf(state)
+    if (state.isFair && percent === 100) this.heard.onReply(state, key, cost, refusal, askedMs)
+    if (refusal.type !== 'refused' || refusal.reason !== 'over_limit') return
+    if (isOnlyAllotted(refusal, cost)) return
     const { limit, remaining, retryAfterMs, resetMs } = refusal
     const refusedUntilMs = askedMs + retryAfterMs
-    const percent = this.#modifiers.percentOf(state)
     const cached = { limit, remaining, refusedUntilMs, fullAtMs: askedMs + resetMs, percent }
     this.#refusals.set(state.rule.name, key.hi, key.lo, cost, cached, nowMs)
   }
@@ -102,6 +115,7 @@ export class RemoteDecisionCache {
   /** Called when tokens of the key were given back: it may be allowed again. */
   removeRefusal(rule: string, hashHi: number, hashLo: number, nowMs: number): void {
     this.#refusals.delete(rule, hashHi, hashLo, nowMs)
+    this.heard.remove(keyId({ hi: hashHi, lo: hashLo }))
   }
 
   /** The owner has answered an adjustment. A key that owes tokens loses its leases. */
@@ -130,6 +144,12 @@ export class RemoteDecisionCache {
     const { burst } = rule.limits[limit] as Rule['limits'][number]
     const remaining = Math.min(spent.remaining, burst)
     return { type: 'allowed', limit, remaining, resetMs: Math.max(0, fullAtMs - nowMs), delayMs: 0 }
+  }
+
+  /** Under `on_partition: fair`, a side without a copy of a used-up key repeats what it has last heard. */
+  #usedUp({ state, key, cost }: RemoteCheck, nowMs: number): Decision | undefined {
+    const refusal = state.isFair && cost > 0 ? this.heard.refusalOf(state, key, nowMs) : undefined
+    return refusal && this.#replicaSets?.reachesCopy(key.hi, nowMs) === false ? refusal : undefined
   }
 
   #getRefusal({ state, key, cost }: RemoteCheck, nowMs: number): Decision | undefined {

@@ -18,11 +18,11 @@ const RULE_NAME_PATTERN = '^[a-z0-9][a-z0-9._-]*$'
 const METHOD_PATTERN = '^[A-Z][A-Z_-]*$'
 const TEXT_CHARACTERS_MAX = 1_024
 
-const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed'], {
+const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed', 'fair'], {
   type: 'string',
-  title: 'one of majority, share, open and closed',
+  title: 'one of majority, share, open, closed and fair',
   description:
-    'What each side of a network split allows. majority (the default): its share, and after 10 s the full limit on the side with the majority. share: its share. open: the full limit. closed: nothing without a majority.',
+    'What each side of a network split allows. majority (the default): its share, and after 10 s the full limit on the side with the majority. share: its share. open: the full limit. closed: nothing without a majority. fair: the full limit, but only its share for a key that has run into the limit.',
   default: DEFAULT_ON_PARTITION,
 })
 

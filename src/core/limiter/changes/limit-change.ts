@@ -4,13 +4,14 @@ import { countsPenalties } from '../adjustments/permits.ts'
 import { billingDayOf, hasBillingDay, setBillingDay } from '../algorithms/billing-window.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
+import { estimateNewBuckets } from '../fair/fair-levels.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { hasExtendedHorizon, type Limit, limitOf } from '../limit.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import { inUseSinceMs } from '../store/credit.ts'
 import type { KeyShare } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { ACTING, ESTIMATED, NO_ROW } from '../store/key-table.ts'
 import { countedUnits, levelUnder, uncountedTokens } from './derived-level.ts'
 import {
   bucketsOf,
@@ -70,6 +71,7 @@ export function changeLimits(
   const isSameBurst = previous.every((limit, at) => haveEqualBursts(limit, limits[at] as Limit))
   for (let row = 0; !(keepsLevels && isSameBurst) && row < table.highWaterRow; row++) {
     if (!table.hasFlag(row, ACTING)) continue
+    store.refusedKeys?.remove(row)
     // A key keeps its level if only the burst has changed. The exception is a key with use in other
     // tables: that was copied only up to the former burst, and must be read again.
     if (keepsLevels && table.findActorRow(row, ELSEWHERE) === NO_ROW) continue
@@ -192,6 +194,9 @@ function endFormerLimits(
     addUncounted(former, formerOthers, store.limits, elsewhere, nowMs)
   }
   const billingDay = former && billingDayOf(former.store, former.row)
+  // Other limits alone are no reason to assume the lowest levels.
+  if (former && !former.store.table.hasFlag(former.row, ESTIMATED))
+    store.table.clearFlag(row, ESTIMATED)
   former?.store.deactivateBucket(former.row, nowMs)
   // Clears all rows, not only the deciding one: after a change of the rule, a row that this node no
   // longer decides can still have a partition multiplier.
@@ -218,6 +223,7 @@ function startFromCounts(
   const levelsMax = writeElsewhere(store, row, elsewhere, nowMs)
   store.setLastUse(row, lastMs)
   store.activateBucket(row, nowMs)
+  estimateNewBuckets(store, row, nowMs)
   carryDebts({ store, row }, elsewhere, lastMs, nowMs)
   for (const [index, levelMax] of levelsMax.entries()) {
     if (store.level(row, index, nowMs) > levelMax) store.setLevel(row, index, levelMax, nowMs)
@@ -371,6 +377,7 @@ export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): vo
   const share = store.partitionShare(row)
   const lastMs = store.bucketTimeMs(row, 0) || nowMs
   store.activateBucket(row, nowMs)
+  estimateNewBuckets(store, row, nowMs)
   markOverfilledInLocalMode({ store, row }, nowMs)
   if (share !== undefined && share.weight !== 1) applyShare({ store, row }, share, lastMs, nowMs)
 }

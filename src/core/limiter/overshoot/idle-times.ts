@@ -3,6 +3,7 @@ import { countedTokens } from '../algorithms/counted-level.ts'
 import { type KeyHash, keyId } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
+import { ESTIMATED } from '../store/key-table.ts'
 
 /** A bucket was empty until `endMs`, for as long as `units` would have needed to drain. */
 interface Pause {
@@ -12,6 +13,8 @@ interface Pause {
 
 /** Beyond this, short pauses are joined. That can only make a late admission count for longer. */
 const PAUSES_MAX = 256
+/** Hardly any report is older. */
+const UNKNOWN_MS_MAX = 600_000
 const GENERATION_MS = 20_000
 const GENERATION_KEYS_MAX = 32_768
 
@@ -57,6 +60,9 @@ export class IdleTime {
   /** Call it before the level of the limit changes. */
   record(store: KeyStore, row: number, index: number, nowMs: number): void {
     const limit = store.limits[index] as Limit
+    // Under `on_partition: fair`, the bucket counts as empty while another node has decided the key.
+    if (store.refusedKeys?.has(row, nowMs) === false && store.table.hasFlag(row, ESTIMATED))
+      this.#addPause(UNKNOWN_MS_MAX * limit.drainPerMs, store.bucketTimeMs(row, index))
     if (store.level(row, index, nowMs) > 0) return
     const [level, levelMs] = [store.bucketLevel(row, index), store.bucketTimeMs(row, index)]
     if (limit.algorithm.opensOnFirstHit) {

@@ -3,6 +3,7 @@ import { SliceDigest } from '../../../../crdt/slice-digest.ts'
 import { type Column, SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { DatesColumn } from '../../../../crdt/use-dates.ts'
 import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
+import type { RefusedKeys } from '../fair/refused-keys.ts'
 import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
@@ -59,6 +60,7 @@ export class KeyMemory {
   /** For each key with a share: how many tokens this node has admitted during the partition. */
   readonly admittedInPartition = new Map<number, number>()
   readonly overfilledKeys: OverfilledKeys
+  refusedKeys: RefusedKeys | undefined
   /** Present while an adaptation lowers the limits. */
   loweredLevels: LoweredLevels | undefined
   /** The limits of each key, if the keys have different ones. */

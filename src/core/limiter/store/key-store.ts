@@ -10,19 +10,28 @@ import {
 import type { DatesColumn } from '../../../../crdt/use-dates.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
-import { countedLevel } from '../algorithms/counted-level.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
+import { RefusedKeys } from '../fair/refused-keys.ts'
 import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
 import type { IssuedLeases } from './issued-leases.ts'
 import type { KeyMemory, KeyShare } from './key-memory.ts'
-import { ACTING, CREDIT, DEBT, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import {
+  ACTING,
+  CREDIT,
+  DEBT,
+  ESTIMATED,
+  type KeyTable,
+  NO_ROW,
+  PARTITION_MULTIPLIED,
+} from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
 import type { OverfilledKeys } from './overfilled-keys.ts'
 import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
+import { removeExtraCharges } from './share-end.ts'
 
 /**
  * Everything that one rule stores about its keys: for each key and limit a bucket (the exact level
@@ -348,7 +357,7 @@ export class KeyStore implements Buckets {
   deactivateBucket(key: number, nowMs: number, lastUseMs = nowMs): void {
     if (!this.table.hasFlag(key, ACTING)) return
     this.clearPartitionMultiplier(key, nowMs)
-    this.table.clearFlag(key, ACTING)
+    this.table.clearFlag(key, ACTING | ESTIMATED)
     // The counts contain the leased tokens.
     this.#forgetDecisions(key)
     this.setLastUse(key, lastUseMs)
@@ -359,6 +368,7 @@ export class KeyStore implements Buckets {
   #forgetDecisions(key: number): void {
     this.issuedLeases.removeKey(key)
     this.#memory.overfilledKeys.remove(key)
+    this.refusedKeys?.remove(key)
     this.#memory.loweredLevels?.remove(key)
   }
 
@@ -428,28 +438,21 @@ export class KeyStore implements Buckets {
 
   /** The partition has ended: removes the extra charges, so that only the counts remain. */
   clearPartitionMultiplier(key: number, nowMs: number): void {
-    if (this.table.hasFlag(key, PARTITION_MULTIPLIED)) this.#removePartitionMultiplier(key, nowMs)
-  }
-
-  #removePartitionMultiplier(key: number, nowMs: number): void {
+    if (!this.table.hasFlag(key, PARTITION_MULTIPLIED)) return
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
     this.#memory.loweredLevels?.endShare(key, this.limits, this.chargedMultiplier(key))
     this.#memory.removePartitionShare(key)
-    for (let index = 0; index < this.limits.length; index++) {
-      const counted = this.#countedLevel(key, index, nowMs)
-      this.setLevel(key, index, Math.min(this.level(key, index, nowMs), counted), nowMs)
-    }
+    removeExtraCharges(this, key, nowMs)
   }
 
-  /** A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts. */
-  #countedLevel(key: number, index: number, nowMs: number): number {
-    const limit = this.#limits[index] as Limit
-    const row = limit.drainPerMs > 0 ? this.table.findActorRow(key, ELSEWHERE) : NO_ROW
-    if (row === NO_ROW) return countedLevel(limit, this, key, index, nowMs)
-    const counters = this.counters[index] as SlicedCounters
-    const first = oldestLive(limit, sliceAt(limit, nowMs))
-    const tokens = Array.from({ length: limit.slices }, (_, at) => counters.count(row, first + at))
-    return this.replicatedLevel(key, index, nowMs, { first, tokens, owed: [...tokens] })
+  /** Present if the rule has `on_partition: fair`. */
+  get refusedKeys(): RefusedKeys | undefined {
+    return this.#memory.refusedKeys
+  }
+
+  setFair(isFair: boolean): void {
+    if (isFair) this.#memory.refusedKeys ??= new RefusedKeys(this.table.rowsMax)
+    else this.#memory.refusedKeys = undefined
   }
 
   /** The maximum usage of the key that this node must assume, in units of the limit. */

@@ -2,6 +2,7 @@ import { countedLevel } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/limit-change.ts'
 import { hasDebts, type TableRow } from '../changes/use-elsewhere.ts'
+import { estimateBucket, lowestLevel, recountWindow } from '../fair/fair-levels.ts'
 import type { Limit } from '../limit.ts'
 import { levelAfterReturn } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -43,6 +44,8 @@ export function levelsBeforeMerge(
  *
  * A debt is remembered up to what drains while counts are kept, so a key is never refused for
  * longer than that (invariant 16).
+ *
+ * `on_partition: fair` may take a lower level: see `fair-levels.ts`.
  */
 export function applyRemoteAdmissions(
   store: KeyStore,
@@ -52,14 +55,20 @@ export function applyRemoteAdmissions(
   before: LevelsBeforeMerge,
   nowMs: number,
 ): void {
-  const { tokenUnits, debtUnitsMax } = store.limits[limit] as Limit
+  const { tokenUnits, debtUnitsMax, drainPerMs, algorithm } = store.limits[limit] as Limit
   const weight = store.partitionMultiplier(key)
   store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
   const folded = store.replicatedLevel(key, limit, nowMs)
   const byFold = before.level + weight * Math.max(0, folded - before.replicatedLevel)
   const byTokens = before.level + weight * tokens * tokenUnits
   const raised = Math.ceil(Math.min(byTokens, Math.max(byFold, folded)))
-  store.setLevel(key, limit, Math.min(raised, Math.max(before.level, debtUnitsMax)), nowMs)
+  const highest = Math.min(raised, Math.max(before.level, debtUnitsMax))
+  const { refusedKeys } = store
+  if (refusedKeys !== undefined && drainPerMs > 0)
+    estimateBucket(store, key, limit, { known: before.level, highest }, nowMs)
+  else if (algorithm.opensOnFirstHit && refusedKeys?.has(key, nowMs) === false)
+    recountWindow(store, key, limit, before, tokens, nowMs)
+  else store.setLevel(key, limit, highest, nowMs)
 }
 
 /**
@@ -76,7 +85,7 @@ export function reopenWindow(
 ): void {
   const limit = store.limits[index] as Limit
   if (!limit.algorithm.opensOnFirstHit || before.level > 0) return
-  const openedMs = Math.min(nowMs, (slice + 1) * limit.sliceMs)
+  const openedMs = Math.min(nowMs, store.bucketTimeMs(row, index), (slice + 1) * limit.sliceMs)
   // Tokens of a window that has ended must not shorten the next one.
   if (openedMs < before.bucketMs || nowMs >= before.bucketMs + limit.policy.rate.periodMs) return
   const level = store.level(row, index, nowMs)
@@ -121,7 +130,10 @@ export function applyRemoteCredits(
   const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(key, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
   store.loweredLevels?.add(key, index, store.limits, -units / limit.tokenUnits, nowMs)
-  const counted = countedLevel(limit, store, key, index, nowMs)
+  const isLowest = limit.drainPerMs > 0 && store.refusedKeys?.has(key, nowMs) === false
+  const counted = isLowest
+    ? lowestLevel(store, key, index, nowMs)
+    : countedLevel(limit, store, key, index, nowMs)
   const lowered = levelAfterReturn(limit, weight, before.level, units, counted)
   store.setLevel(key, index, Math.min(before.level, lowered), nowMs)
 }

@@ -4,7 +4,7 @@ import { digestBucketOf, mix } from '../../../../crdt/slice-digest.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { type ActorTable, ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
+import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
 
 /** Returns the digests that include an entry, by its key and the node that wrote it. */
 export type FindDigests = (hashHi: number, writer: NodeId) => readonly DigestBlock[]
@@ -34,6 +34,7 @@ export function scanRows(
     if (!table.hasFlag(key, HEAD)) continue
     if (table.hasFlag(key, ACTING) && isHeld?.(table.hi(key)) === false) {
       store.ofKey(key).deactivateBucket(key, nowMs)
+      table.setFlag(key, ESTIMATED)
     }
     for (let row = key; row !== NO_ROW; row = table.next(row)) {
       const actor = table.actor(row)

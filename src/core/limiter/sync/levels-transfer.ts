@@ -3,9 +3,10 @@ import { LEVEL_FIELDS, type LevelsBlock } from '../../../../crdt/levels.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
+import { lowestLevel } from '../fair/fair-levels.ts'
 import { type Limit, policiesOf } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
+import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
 import { limitsName } from '../tables/limits-name.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { ruleOfSharedTable } from '../tables/shared-table.ts'
@@ -176,6 +177,10 @@ function applyKeyLevels(
     const receivedFold = received[at + 3 * limit + 1] as number
     const ageMs = received[at + 3 * limit + 2] as number
     const definition = store.limits[limit] as Limit
+    if (store.refusedKeys !== undefined && definition.drainPerMs > 0) {
+      takeHigherLevel(store, key, limit, level, nowMs)
+      continue
+    }
     const fold = countedUnits(store, key, limit, nowMs) + definition.drainPerMs * transitMs
     const unknownToSender = Math.max(0, fold - receivedFold)
     // The fold assumes that the bucket was at most full, so it may lack the debt of an overshoot.
@@ -188,4 +193,21 @@ function applyKeyLevels(
     setWindow(definition, store, key, limit, inUse, times)
   }
   store.table.setFlag(key, ACTING)
+  store.table.clearFlag(key, ESTIMATED)
+}
+
+/** Under `on_partition: fair`, no node assumes more than the true level of a bucket. So the highest one is best. */
+function takeHigherLevel(
+  store: KeyStore,
+  key: number,
+  index: number,
+  received: number,
+  nowMs: number,
+): void {
+  const { debtUnitsMax, tokenUnits } = store.limits[index] as Limit
+  const own = store.table.hasFlag(key, ACTING)
+    ? store.level(key, index, nowMs)
+    : lowestLevel(store, key, index, nowMs)
+  const levelMax = debtUnitsMax + store.overshoot * tokenUnits
+  store.setLevel(key, index, Math.max(own, Math.min(received, levelMax)), nowMs)
 }

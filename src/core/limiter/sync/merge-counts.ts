@@ -8,7 +8,7 @@ import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
+import { ACTING, CREDIT, ESTIMATED, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
 import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
 import {
@@ -333,6 +333,7 @@ function noteUse(
   nowMs: number,
 ): void {
   if (!isCredit) store.setLastUse(key, nowMs)
+  store.table.setFlag(key, ESTIMATED)
   const acting = decidingRow(store, key)
   if (acting === undefined) return
   const others = otherRows(store.ruleTables, acting.store, hashAt(store, key))

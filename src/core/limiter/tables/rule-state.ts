@@ -100,6 +100,8 @@ export class RuleState {
   readonly hasAllotments: boolean
   /** Whether each region counts the keys by itself (`regions: each`). */
   readonly isPerRegion: boolean
+  /** Whether only keys that have run into a limit get a share in a split (`on_partition: fair`). */
+  readonly isFair: boolean
   /** Undefined while the rule has only one table. */
   tables: KeyTables | undefined
   readonly #hasher: KeyHasher
@@ -116,6 +118,7 @@ export class RuleState {
     this.isPerRegion = rule.regions === 'each'
     this.hasAllotments = rule.regions === 'lease' && !rule.local && rule.limits.every(isDivisible)
     const hasOneDecider = !rule.local && !this.isPerRegion
+    this.isFair = rule.onPartition === 'fair' && !rule.local && rule.regions === undefined
     const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
     this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)

@@ -190,7 +190,10 @@ export class RuleTables implements KeyTables {
   #listStores(): void {
     const states = [this.own, ...this.#shared.values(), ...this.#former.values()]
     this.#stores = states.map(({ store }) => store)
-    for (const store of this.#stores) store.ruleTables = this.#stores
+    for (const store of this.#stores) {
+      store.ruleTables = this.#stores
+      store.setFair(this.own.isFair)
+    }
     const { limits } = this.own.store
     const needsHistory = this.#formerLimits.some(({ limit }) => forgetTooSoon(limits, limit))
     const hasOthers = this.#stores.length + this.#copied.size > 1

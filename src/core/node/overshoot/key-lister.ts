@@ -6,6 +6,7 @@ import { busyLevel, shownLimit, UNUSED, usedAt } from '../../limiter/overshoot/k
 import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { keyAtLimit } from '../fair/heard-refusals.ts'
 import { FormerLimits } from './former-limits.ts'
 import { type KeyOfRule, type Listing, NearKeys } from './near-keys.ts'
 import { NearRumours } from './near-rumours.ts'
@@ -99,13 +100,15 @@ export class KeyLister {
     // A mere question may name another tier than the checks of the key do.
     if (cost === 0 && nearKeys.get(keyId(key)) === 'near') {
       if (state.tables !== undefined) nearKeys.setPinned(key, true)
+      this.#updateAtLimit(state, state.presentStore(key), key, nowMs)
       return
     }
     nearKeys.setPinned(key, false)
     const store = state.presentStore(key)
     if (store !== undefined) this.update(state, store, key, nowMs)
     else if (state.tables?.storeOf(key) !== undefined) this.pin(state, key, nowMs)
-    if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
+    if (decision.type !== 'refused' || decision.reason === 'overloaded') return
+    if (decision.reason !== 'over_limit' && !state.isFair) return
     if (state.store.limits[decision.limit]?.drainPerMs)
       this.keepNear(state, key, decision.retryAfterMs + NEAR_AFTER_WAIT_MS, nowMs)
   }
@@ -118,6 +121,13 @@ export class KeyLister {
   /** Call it when the level of a key has changed, which this node decides by `store`. */
   update(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
     this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
+    this.#updateAtLimit(state, store, key, nowMs)
+  }
+
+  #updateAtLimit(state: RuleState, store: KeyStore | undefined, key: KeyHash, nowMs: number): void {
+    const [{ nearKeys }, id] = [this, keyId(key)]
+    if (state.isFair && store !== undefined && nearKeys.get(id) === 'near')
+      nearKeys.setAtLimit(id, keyAtLimit(state, store, key, nearKeys.atLimit(id), nowMs))
   }
 
   /** The level of a key does not show what Envoys may use of it. */

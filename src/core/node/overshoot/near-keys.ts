@@ -2,6 +2,7 @@ import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { KeyLevel } from '../../limiter/overshoot/key-level.ts'
 import { HEAD } from '../../limiter/store/key-table.ts'
+import type { KeyAtLimit } from '../fair/heard-refusals.ts'
 
 /** The level of a busy key, under the limits with this fingerprint. */
 export interface ListedLevel extends KeyLevel {
@@ -23,6 +24,7 @@ interface ListedKey extends KeyOfRule {
   isPinned: boolean
   /** The key stays near until this time, whatever its level is. */
   keptUntilMs: number
+  atLimit: KeyAtLimit | undefined
 }
 
 /** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
@@ -83,7 +85,15 @@ export class NearKeys {
       return
     }
     if (listing === undefined) this.#keys.delete(id)
-    else this.#keys.set(id, { key, rule, listing, isPinned: false, keptUntilMs: 0 })
+    else
+      this.#keys.set(id, {
+        key,
+        rule,
+        listing,
+        isPinned: false,
+        keptUntilMs: 0,
+        atLimit: undefined,
+      })
     if (known === undefined) this.#dueReviews += 2
     this.#options.onChange(id)
   }
@@ -98,6 +108,18 @@ export class NearKeys {
   keepUntil(key: KeyHash, untilMs: number): void {
     const listed = this.#keys.get(keyId(key))
     if (listed?.listing === 'near') listed.keptUntilMs = untilMs
+  }
+
+  atLimit(id: number): KeyAtLimit | undefined {
+    return this.#keys.get(id)?.atLimit
+  }
+
+  /** For a near key. */
+  setAtLimit(id: number, atLimit: KeyAtLimit | undefined): void {
+    const listed = this.#keys.get(id)
+    if (listed === undefined || listed.atLimit === atLimit) return
+    listed.atLimit = atLimit
+    this.#options.onChange(id)
   }
 
   keepAtMost(key: KeyHash, untilMs: number): void {

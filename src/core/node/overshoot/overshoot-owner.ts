@@ -9,7 +9,7 @@ import { overshootAmong } from '../../limiter/overshoot/overshoot-limits.ts'
 import { UnusedReturns } from '../../limiter/overshoot/unused-returns.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
-import { NO_ROW } from '../../limiter/store/key-table.ts'
+import { ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { takeHistories, unitsByCounts } from './bucket-transfer.ts'
@@ -107,6 +107,7 @@ export class OvershootOwner {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
     if (row === NO_ROW) return undefined
     decideFromNowOn(store, row, nowMs)
+    if (store.refusedKeys?.has(row, nowMs) === false) store.clearPartitionMultiplier(row, nowMs)
     store.overshoot = overshootAmong(
       overshootLimits,
       otherNodes(this.#dependencies.replica.membership),
@@ -117,6 +118,7 @@ export class OvershootOwner {
       // Twice as many, because the cluster may just have shrunk.
       idleTimes[index]?.trim(2 * store.overshoot)
     }
+    store.table.clearFlag(row, ESTIMATED)
     return { row, idleTimes }
   }
 

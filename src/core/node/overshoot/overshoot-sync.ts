@@ -9,12 +9,13 @@ import type { LinkChange } from '../../../../cluster/transport.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { keyId } from '../../limiter/key-hash.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
+import type { HeardRefusals } from '../fair/heard-refusals.ts'
 import { otherNodes } from './caps.ts'
 import { Epochs } from './epochs.ts'
 import { HeldTokens } from './held-tokens.ts'
 import type { KeyLister } from './key-lister.ts'
 import { NO_RUMOURS } from './near-rumours.ts'
-import { ownsKey } from './overshoot-dependencies.ts'
+import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
 import type { OvershootOwner } from './overshoot-owner.ts'
 import { OvershootPeer, type OwnState } from './overshoot-peer.ts'
 import type { HeldAdmission } from './report-channel.ts'
@@ -33,6 +34,7 @@ export class OvershootSync {
   readonly epochs = new Epochs()
   readonly held = new HeldTokens()
   readonly #replica: Replica
+  readonly #heardRefusals: HeardRefusals
   readonly #owner: OvershootOwner
   readonly #lister: KeyLister
   readonly #peers = new Map<NodeId, OvershootPeer>()
@@ -52,8 +54,13 @@ export class OvershootSync {
   /** Fingerprint of the rules with `overshoot`. Undefined if there are none. */
   rules: number | undefined
 
-  constructor(replica: Replica, owner: OvershootOwner, lister: KeyLister) {
+  constructor(
+    { replica, heardRefusals }: OvershootDependencies,
+    owner: OvershootOwner,
+    lister: KeyLister,
+  ) {
     this.#replica = replica
+    this.#heardRefusals = heardRefusals
     this.#owner = owner
     this.#lister = lister
     lister.onChange = (id) => {
@@ -95,6 +102,7 @@ export class OvershootSync {
     const sentMs = nowMs - this.#replica.clockOffsets.recordFrame(from, message.sentMs, nowMs)
     this.followChanges(nowMs)
     peer.onMessage(message, sentMs)
+    this.#heardRefusals.onList(message, sentMs)
     peer.renewPermission(this.#own, this.epochs)
     peer.outgoing.complete(message, (admission, isBooked) => {
       if (isBooked) this.held.release(admission)

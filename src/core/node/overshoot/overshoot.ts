@@ -70,7 +70,7 @@ export class Overshoot {
     this.#dependencies = dependencies
     this.lister = new KeyLister(dependencies, gossipIntervalMs)
     this.owner = new OvershootOwner(dependencies, this.lister)
-    this.sync = new OvershootSync(dependencies.replica, this.owner, this.lister)
+    this.sync = new OvershootSync(dependencies, this.owner, this.lister)
     this.onRulesChanged()
   }
 

@@ -361,7 +361,7 @@ const ExplanationBody = Type.Object({
       owners: Type.Array(Type.String()),
       partition: Type.Optional(
         Type.Object({
-          policy: oneOf<OnPartition>('majority', 'share', 'open', 'closed'),
+          policy: oneOf<OnPartition>('majority', 'share', 'open', 'closed', 'fair'),
           weights: oneOf<PartitionWeights>('nodes', 'demand'),
           weight: Type.Number(),
         }),

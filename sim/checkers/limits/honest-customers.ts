@@ -1,0 +1,114 @@
+import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
+import type { Admission } from '../../engine/admission-ledger.ts'
+import { clockSpreadMs, type Experiment, hasQuotas } from '../../engine/experiment.ts'
+import { getOrCreate } from '../../engine/maps.ts'
+import { isDraining, isSliding, opensOnFirstHit, ratePerMs } from '../model/meter.ts'
+import type { Oracle } from '../oracle.ts'
+
+/**
+ * Invariant 49: under `on_partition: fair`, the first refusal of a key is one that an exact limiter makes, too,
+ * whatever faults there are. That limiter counts each admission of each node, so a check whose reply was lost
+ * counts twice. Its times may be off by the latency and the difference of the clocks.
+ *
+ * A key is judged until it has reached its limit, or has got other limits, a drain or a reset.
+ */
+export const honestCustomers = honestCustomersUnder('fair')
+
+/** Other policies make no such promise, so they show that the oracle can fail. */
+export function honestCustomersUnder(policy: OnPartition): Oracle {
+  return {
+    invariant: 49,
+    name: 'no refusal within the limit',
+    watch({ world, experiment, timeline, judges, report }) {
+      const rules = experiment.rules.filter(({ name, onPartition }) => {
+        return onPartition === policy && !hasQuotas(experiment, name)
+      })
+      if (rules.length === 0) return {}
+      const uses = new Map<string, Use[]>()
+      const ended = new Set<string>()
+      const onEntry = ({ key, atMs, cost, action = 'check', lease }: Admission) => {
+        if (action === 'refund' || lease?.type === 'spent' || ended.has(key)) return
+        if (action !== 'check' && action !== 'penalise') ended.add(key)
+        else getOrCreate(uses, key, () => []).push({ atMs: atMs + (lease?.forMs ?? 0), cost })
+      }
+      return {
+        onAdmission: onEntry,
+        onLeaseIssued: onEntry,
+        onAdjustment: onEntry,
+        onClaim: onEntry,
+        onAnswer({ node, request, answer, action = 'check', requestedMs, answeredMs }) {
+          const rule = rules.find(({ name }) => name === request.rule)
+          if (rule === undefined || answer.type !== 'answer' || action !== 'check') return
+          const key = world.keyHashHex(rule.name, request.key)
+          const changedMs = Math.max(
+            timeline.differedUntilMs(rule.name),
+            timeline.loweredUntilMs(rule.name),
+          )
+          const isOther =
+            changedMs > 0 || request.limits !== undefined || request.maxWaitMs !== undefined
+          if (isOther || timeline.hasInflatedCounts || timeline.rulesDiffer) ended.add(key)
+          if (!judges(!ended.has(key)) || answer.allowed) return
+          // The ledger may get further admissions of the same turn.
+          world.scheduleAt(answeredMs, () => {
+            if (ended.has(key)) return
+            ended.add(key)
+            const span = { fromMs: requestedMs, errorMs: errorMsOf(experiment) }
+            const used = (uses.get(key) ?? []).sort((a, b) => a.atMs - b.atMs)
+            const left = Math.min(
+              ...rule.limits.map((limit) => limit.burst - mostUsed(limit, used, span)),
+            )
+            if (left < request.cost) return
+            report(
+              `${node} refused ${request.cost} of ${request.key} (${answer.reason}), which had ${left.toFixed(2)} tokens left`,
+            )
+          })
+        },
+      }
+    },
+  }
+}
+
+interface Use {
+  readonly atMs: number
+  readonly cost: number
+}
+
+/** A check was decided at `fromMs` or later. */
+interface Span {
+  readonly fromMs: number
+  readonly errorMs: number
+}
+
+function errorMsOf(experiment: Experiment): number {
+  const delay = experiment.network?.delay
+  return clockSpreadMs(experiment) + (delay?.tail?.maxMs ?? delay?.maxMs ?? 2) + 1
+}
+
+/** The highest level of one exact limiter in the span. */
+function mostUsed(policy: LimitPolicy, uses: readonly Use[], span: Span): number {
+  const { fromMs, errorMs } = span
+  if (!isDraining(policy)) {
+    const startMs = windowStartMs(policy, fromMs - errorMs) - errorMs
+    return uses.reduce((sum, { atMs, cost }) => (atMs >= startMs ? sum + cost : sum), 0)
+  }
+  const perMs = ratePerMs(policy)
+  let [level, lastMs, highest] = [0, 0, 0]
+  for (const { atMs, cost } of uses) {
+    level = Math.max(0, level - perMs * (atMs - lastMs)) + cost
+    lastMs = atMs
+    highest = Math.max(highest, level - perMs * Math.max(0, fromMs - atMs))
+  }
+  return highest + perMs * errorMs
+}
+
+/**
+ * Two deciders open first-hit windows at different times, so such a key must keep its count in any period.
+ * Like a single node, they count the oldest slice of a period whole.
+ */
+function windowStartMs(policy: LimitPolicy, atMs: number): number {
+  const { algorithm, rate } = policy
+  if (isSliding(policy) || opensOnFirstHit(policy))
+    return atMs - rate.periodMs - Math.max(50, Math.ceil(rate.periodMs / 32))
+  if (algorithm?.type === 'calendar-window') return algorithm.calendar.at(atMs).startMs
+  return Math.floor(atMs / rate.periodMs) * rate.periodMs
+}

@@ -1,0 +1,111 @@
+import { lowestFold } from '../../../../crdt/fold.ts'
+import { startOfIncarnation } from '../../../../crdt/node-id.ts'
+import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
+import { countedLevel } from '../algorithms/counted-level.ts'
+import type { Limit } from '../limit.ts'
+import { ELSEWHERE } from '../store/actor-table.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, ESTIMATED } from '../store/key-table.ts'
+
+/**
+ * Counts give the level of a bucket only roughly. A key that steadily uses 95 % of its rate may have an empty
+ * bucket or a nearly full one. Other policies assume the highest level, which can refuse such a key.
+ * `on_partition: fair` assumes the lowest one, unless the key is among the `RefusedKeys`.
+ */
+
+/** The lowest level of a bucket that its counts allow, in units. */
+export function lowestLevel(store: KeyStore, row: number, index: number, nowMs: number): number {
+  const limit = store.limits[index] as Limit
+  const { debits, credits, debts } = store.rows(row)
+  const counters = store.counters[index] as SlicedCounters
+  const level = lowestFold(
+    counters,
+    debits,
+    limit,
+    nowMs,
+    firstStartMs(store, debits),
+    credits,
+    debts,
+  )
+  return Math.min(level, limit.debtUnitsMax)
+}
+
+/** No token was used before its process started. That is much later than the start of a slice of hours. */
+function firstStartMs({ table, actors }: KeyStore, rows: readonly number[]): number {
+  return rows.reduce((firstMs, row) => {
+    const actor = table.actor(row)
+    if (actor === ELSEWHERE || actors.scope(actor).isSummary) return 0
+    return Math.min(firstMs, startOfIncarnation(actors.get(actor).incarnation))
+  }, Number.POSITIVE_INFINITY)
+}
+
+/**
+ * Sets a bucket that has at least the level `known` and at most `highest`. Even a refused key owes only what
+ * is certain, so the end of a split causes no gap of refusals.
+ */
+export function estimateBucket(
+  store: KeyStore,
+  row: number,
+  index: number,
+  { known, highest }: { readonly known: number; readonly highest: number },
+  nowMs: number,
+): void {
+  const { capacityUnits } = store.limits[index] as Limit
+  const assumed = store.refusedKeys?.has(row, nowMs) ? Math.min(highest, capacityUnits) : 0
+  const level = Math.max(known, assumed, Math.min(highest, lowestLevel(store, row, index, nowMs)))
+  if (level === store.level(row, index, nowMs)) return
+  store.setLevel(row, index, level, nowMs)
+  store.table.setFlag(row, ESTIMATED)
+}
+
+/** Call it when the buckets of a key have started from its counts, with their highest levels. */
+export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number): void {
+  if (store.refusedKeys === undefined || !store.table.hasFlag(row, ESTIMATED)) return
+  for (const [index, { drainPerMs }] of store.limits.entries()) {
+    const highest = store.level(row, index, nowMs)
+    if (drainPerMs > 0) estimateBucket(store, row, index, { known: 0, highest }, nowMs)
+  }
+}
+
+/** Another node has refused the key. So estimated buckets get their highest levels after all. */
+export function adoptRefusal(
+  store: KeyStore,
+  row: number,
+  recoveryMs: number,
+  nowMs: number,
+): void {
+  const { refusedKeys, table } = store
+  if (refusedKeys === undefined || refusedKeys.has(row, nowMs)) return
+  refusedKeys.set(row, recoveryMs)
+  if (!table.hasFlag(row, ACTING) || !table.hasFlag(row, ESTIMATED)) return
+  for (const [index, { drainPerMs }] of store.limits.entries()) {
+    const [known, highest] = [
+      store.level(row, index, nowMs),
+      store.replicatedLevel(row, index, nowMs),
+    ]
+    if (drainPerMs > 0) estimateBucket(store, row, index, { known, highest }, nowMs)
+  }
+}
+
+/**
+ * Counts late admissions in a window that opens on its first hit. Tokens from before its opening must not count
+ * in it, or it would hold the use of more than one period. If this node knows of no earlier window, they have
+ * opened this one.
+ */
+export function recountWindow(
+  store: KeyStore,
+  row: number,
+  index: number,
+  before: { readonly level: number; readonly replicatedLevel: number },
+  tokens: number,
+  nowMs: number,
+): void {
+  const limit = store.limits[index] as Limit
+  if (before.level > 0 && before.replicatedLevel !== before.level) {
+    const counted = Math.min(before.level + tokens, countedLevel(limit, store, row, index, nowMs))
+    store.setLevel(row, index, Math.max(before.level, counted), nowMs)
+    return
+  }
+  store.setBucket(row, index, 0, 0)
+  limit.algorithm.initialiseBucket(limit, store, row, index, nowMs)
+}

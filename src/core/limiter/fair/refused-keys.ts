@@ -1,0 +1,47 @@
+import type { Decision } from '../decision.ts'
+import type { Limit } from '../limit.ts'
+import { reserve } from '../store/key-table.ts'
+
+/** A small bucket is empty between two checks of a flood, so that is no sign of recovery yet. */
+const RECOVERY_MS_MIN = 1_000
+/** A flood would get the whole of each new window. So a short window must pass once without a refusal. */
+const SHORT_WINDOW_MS = 60_000
+
+/** When a key has recovered from a refusal at `atMs`: the limit that has refused it has had time to refill. */
+export function recoveryMsOf(limits: readonly Limit[], refusal: Decision, atMs: number): number {
+  const { policy, drainPerMs, algorithm } = limits[refusal.limit] as Limit
+  const { periodMs } = policy.rate
+  const renewsAtOnce = drainPerMs === 0 && !algorithm.derivesLevelFromCounts
+  const nextWindowMs = renewsAtOnce && periodMs <= SHORT_WINDOW_MS ? periodMs : 0
+  return atMs + Math.max(RECOVERY_MS_MIN, refusal.resetMs + nextWindowMs)
+}
+
+/**
+ * For `on_partition: fair`: the keys of a table that have run into a limit, until they have recovered. Only
+ * they get a share in a split.
+ */
+export class RefusedKeys {
+  readonly #rowsMax: number
+  #recoveryMs: Float64Array | undefined
+
+  constructor(rowsMax: number) {
+    this.#rowsMax = rowsMax
+  }
+
+  has(key: number, nowMs: number): boolean {
+    return nowMs < this.recoveryMs(key)
+  }
+
+  recoveryMs(key: number): number {
+    return this.#recoveryMs?.[key] ?? 0
+  }
+
+  set(key: number, recoveryMs: number): void {
+    this.#recoveryMs ??= new Float64Array(reserve(this.#rowsMax * Float64Array.BYTES_PER_ELEMENT))
+    this.#recoveryMs[key] = recoveryMs
+  }
+
+  remove(key: number): void {
+    if (this.recoveryMs(key) > 0) this.set(key, 0)
+  }
+}
