@@ -180,6 +180,8 @@ export interface ForwardedCheck extends KeyRef {
   readonly trace?: TraceContext | undefined
   readonly modifiers?: CheckModifiers | undefined
   readonly account?: Account | undefined
+  /** For `on_partition: fair`: a node has refused the key, which counts as being at its limit for so long. */
+  readonly atLimitForMs?: number | undefined
 }
 
 /** Checks of one event loop turn for one peer, and what the sender knows about their keys. */

@@ -43,15 +43,12 @@ export interface BusyKey {
   readonly freeInMs: number
 }
 
-/** For `on_partition: fair`: a near key that is at its limit for a long time. The times count from `sentMs`. */
-export interface ListedRefusal {
+/** For `on_partition: fair`: a near key has no token of the limit with this index until `forMs` after `sentMs`. */
+export interface UsedUpKey {
   readonly id: number
   readonly limitsId: number
-  /** For so long, the key has a share in a split. */
-  readonly recoveryInMs: number
-  /** The limit with this index has no token for `usedUpForMs`. */
   readonly limit: number
-  readonly usedUpForMs: number
+  readonly forMs: number
 }
 
 /** A key of any owner has come near a limit, this long before `sentMs`. */
@@ -111,5 +108,5 @@ export interface OvershootSyncMessage {
   readonly busyKeys?: readonly BusyKey[] | undefined
   readonly rumours?: readonly NearRumour[] | undefined
   readonly histories?: readonly BucketHistory[] | undefined
-  readonly keysAtLimit?: readonly ListedRefusal[] | undefined
+  readonly usedUpKeys?: readonly UsedUpKey[] | undefined
 }

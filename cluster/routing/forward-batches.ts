@@ -21,8 +21,8 @@ interface Batch {
   rules: string[]
   /** The sum of the lengths of `rules`. */
   ruleNamesLength: number
-  /** The room for the accounts of `checks` and for the usage of `decisions`, counted in checks. */
-  accounts: number
+  /** The room for the optional fields of `checks` and for the usage of `decisions`, counted in checks. */
+  options: number
   usages: number
   decisions: ForwardedDecision[]
   decidedKeys: KeyRef[]
@@ -52,9 +52,10 @@ export class ForwardBatches {
       rules.push(check.rule)
       batch.ruleNamesLength += check.rule.length
     }
-    if (check.account !== undefined) batch.accounts += 1
+    if (check.account !== undefined) batch.options += 1
+    if (check.atLimitForMs !== undefined) batch.options += 1
     const isFull =
-      checks.length + batch.accounts >= FRAME_CHECKS_MAX ||
+      checks.length + batch.options >= FRAME_CHECKS_MAX ||
       rules.length >= MESSAGE_RULES_MAX ||
       batch.ruleNamesLength > FRAME_RULE_NAMES_LENGTH_MAX
     if (isFull) this.#sendChecks(peer, batch, nowMs)
@@ -93,7 +94,7 @@ export class ForwardBatches {
     batch.checks = []
     batch.rules = []
     batch.ruleNamesLength = 0
-    batch.accounts = 0
+    batch.options = 0
   }
 
   #sendDecisions(peer: NodeId, batch: Batch, nowMs: number): void {
@@ -112,7 +113,7 @@ export class ForwardBatches {
         checks: [],
         rules: [],
         ruleNamesLength: 0,
-        accounts: 0,
+        options: 0,
         usages: 0,
         decisions: [],
         decidedKeys: [],

@@ -228,6 +228,7 @@ export class Forwarder {
         trace,
         modifiers,
         account: check.account,
+        atLimitForMs: check.atLimitForMs,
       },
       nowMs,
     )

@@ -135,6 +135,7 @@ export class RequestRouter {
         trace,
         modifiers,
         account: forwarded.account,
+        atLimitForMs: forwarded.atLimitForMs,
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,

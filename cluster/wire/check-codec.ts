@@ -82,6 +82,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     trace: undefined,
     modifiers: undefined,
     account: undefined,
+    atLimitForMs: undefined,
   }
   if (check.hops === HOLDER_HOPS) {
     check.hops = 1
@@ -111,30 +112,31 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
 export function hasOptions(check: ForwardedCheck): boolean {
   const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = check
   const option = requestedLeaseTokens ?? trace ?? modifiers ?? isSettlement ?? validForMs ?? account
-  return option !== undefined
+  return (option ?? check.atLimitForMs) !== undefined
 }
 
 /** The optional fields at the end of a frame, up to the last one that is not empty. */
 export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[] {
   const fields = [
-    encodeLeaseRequests(checks),
+    encodeNumbers(checks, 'requestedLeaseTokens'),
     encodeTraces(checks),
     encodeModifiers(checks),
     encodeSettlements(checks),
-    encodeExpiries(checks),
+    encodeNumbers(checks, 'validForMs'),
     encodeAccounts(checks),
+    encodeNumbers(checks, 'atLimitForMs'),
   ]
   return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
 }
 
-/**
- * The requested leases: the index of the check and the number of tokens. Empty for rules without
- * leases, so that their frames stay readable for versions that do not know leases.
- */
-function encodeLeaseRequests(checks: readonly ForwardedCheck[]): number[] {
+/** The index and the value of each check that has this field. */
+function encodeNumbers(
+  checks: readonly ForwardedCheck[],
+  field: 'requestedLeaseTokens' | 'validForMs' | 'atLimitForMs',
+): number[] {
   const flat: number[] = []
-  checks.forEach(({ requestedLeaseTokens }, at) => {
-    if (requestedLeaseTokens !== undefined) flat.push(at, requestedLeaseTokens)
+  checks.forEach(({ [field]: value }, at) => {
+    if (value !== undefined) flat.push(at, value)
   })
   return flat
 }
@@ -157,15 +159,6 @@ function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
   const flat: number[] = []
   checks.forEach(({ isSettlement }, at) => {
     if (isSettlement) flat.push(at)
-  })
-  return flat
-}
-
-/** The index and `validForMs` of each check that expires. */
-function encodeExpiries(checks: readonly ForwardedCheck[]): number[] {
-  const flat: number[] = []
-  checks.forEach(({ validForMs }, at) => {
-    if (validForMs !== undefined) flat.push(at, validForMs)
   })
   return flat
 }
@@ -199,7 +192,14 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
     checks[at] = { ...itemAt(checks, at), validForMs }
   const accounts = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAccount))
   for (const { at, account } of accounts ?? []) Object.assign(itemAt(checks, at), { account })
+  const atLimits = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAtLimit))
+  for (const { at, atLimitForMs } of atLimits ?? [])
+    Object.assign(itemAt(checks, at), { atLimitForMs })
   return checks
+}
+
+function decodeAtLimit(item: FrameReader): { readonly at: number; readonly atLimitForMs: number } {
+  return { at: decodeIndex(item), atLimitForMs: item.uint() }
 }
 
 /** The traced checks: the index of the check and its span. */

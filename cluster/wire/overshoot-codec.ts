@@ -5,11 +5,11 @@ import {
   type BusyKey,
   LIST_EXTENTS,
   type ListExtent,
-  type ListedRefusal,
   type NearRumour,
   OVERSHOOT_STAGES,
   type OvershootStage,
   type OvershootSyncMessage,
+  type UsedUpKey,
 } from '../overshoot/overshoot-message.ts'
 import {
   FRAME_BUSY_KEYS_MAX,
@@ -40,16 +40,19 @@ export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
     message.nearKeys,
     message.farKeys,
   ]
-  const { extent, busyKeys = [], rumours = [], histories = [], keysAtLimit = [] } = message
+  const { extent, busyKeys = [], rumours = [], histories = [], usedUpKeys = [] } = message
   if (extent === undefined) return fields
   fields.push(LIST_EXTENTS.indexOf(extent))
-  if (busyKeys.length + rumours.length + histories.length + keysAtLimit.length === 0) return fields
+  if (busyKeys.length + rumours.length + histories.length + usedUpKeys.length === 0) return fields
   fields.push(
     busyKeys.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]),
     rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
     histories.flatMap(encodeHistory),
   )
-  if (keysAtLimit.length > 0) fields.push(keysAtLimit.flatMap(encodeRefusal))
+  if (usedUpKeys.length > 0)
+    fields.push(
+      usedUpKeys.flatMap(({ id, limitsId, limit, forMs }) => [id, limitsId, limit, forMs]),
+    )
   return fields
 }
 
@@ -74,7 +77,7 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
     busyKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey)),
     rumours: frame.optional((rest) => rest.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)),
     histories: frame.optional((rest) => rest.tuples(FRAME_HISTORIES_MAX, decodeHistory)),
-    keysAtLimit: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeRefusal)),
+    usedUpKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeUsedUpKey)),
   }
 }
 
@@ -86,24 +89,8 @@ function decodeBusyKey(item: FrameReader): BusyKey {
   return { id: item.uint(), limitsId: item.uint32(), used: item.uint(), freeInMs: item.uint() }
 }
 
-function encodeRefusal({
-  id,
-  limitsId,
-  recoveryInMs,
-  limit,
-  usedUpForMs,
-}: ListedRefusal): number[] {
-  return [id, limitsId, recoveryInMs, limit, usedUpForMs]
-}
-
-function decodeRefusal(item: FrameReader): ListedRefusal {
-  return {
-    id: item.uint(),
-    limitsId: item.uint32(),
-    recoveryInMs: item.uint(),
-    limit: item.uint32(),
-    usedUpForMs: item.uint(),
-  }
+function decodeUsedUpKey(item: FrameReader): UsedUpKey {
+  return { id: item.uint(), limitsId: item.uint32(), limit: item.uint32(), forMs: item.uint() }
 }
 
 function decodeRumour(item: FrameReader): NearRumour {

@@ -2,6 +2,7 @@ import { CHANGED_LIMITS } from './changed-limits.ts'
 import { COUNTING } from './counting.ts'
 import { DECIDING } from './deciding.ts'
 import type { Defect } from './defect.ts'
+import { FAIR } from './fair.ts'
 import { FLEETS } from './fleets.ts'
 import { GROSS_ERRORS } from './gross-errors.ts'
 import { MODIFIERS } from './modifiers.ts'
@@ -18,6 +19,7 @@ export const DEFECTS: readonly Defect[] = [
   ...REPLICATING,
   ...FLEETS,
   ...OVERSHOOT,
+  ...FAIR,
   ...REGIONS,
   ...QUOTAS,
   ...MODIFIERS,

@@ -4,7 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { SCENARIOS } from '../../sim/scenarios/all.ts'
 import { DEFECTS } from './all.ts'
 import { edited, planted } from './defect.ts'
-import { withTable } from './docs-table.ts'
+import { recordedTrial, withTable } from './docs-table.ts'
+import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY } from './fleets.ts'
 import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 import { rowOf } from './report.ts'
@@ -26,6 +27,7 @@ describe('every defect', () => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
     const runs = [
       FLEET_DAY,
+      HONEST_SWARM,
       OVERSHOOT_RUN,
       PER_NODE_RUN,
       NUMBERS_RUN,
@@ -68,6 +70,11 @@ describe('the table of defects', () => {
 
   test('says which defects were not caught', () => {
     expect(withTable(page, rows)).toMatch(/`defect-1` .* \| none \| 3 runs \|/)
+  })
+
+  test('names the trial with which the next hunt begins', () => {
+    expect(recordedTrial(withTable(page, rows), 'defect-0')).toEqual(trial)
+    expect(recordedTrial(withTable(page, rows), 'defect-1')).toBeUndefined()
   })
 
   test('requires markers', () => {

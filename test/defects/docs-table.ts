@@ -1,4 +1,5 @@
 import { replaceSection } from '../../sim/command/output/markdown-section.ts'
+import type { Trial } from './examine.ts'
 import type { Row } from './report.ts'
 
 // The table of test/defects/README.md that shows which invariant detects each defect.
@@ -13,6 +14,13 @@ const HEAD = ['| defect | what it breaks | invariant | found in |', '| --- | ---
  */
 export function withTable(text: string, rows: readonly Row[]): string {
   return replaceSection(text, MARK, [...HEAD, ...rows.map(lineOf)])
+}
+
+/** The trial that has caught a defect when the table was written. */
+export function recordedTrial(text: string, defect: string): Trial | undefined {
+  const line = text.split('\n').find((one) => one.startsWith(`| \`${defect}\` |`))
+  const [, name, seed] = /\| ([^|]+), seed (\d+) \|$/.exec(line ?? '') ?? []
+  return name === undefined ? undefined : { name, seed: Number(seed) }
 }
 
 const ESCAPED = 'none'

@@ -6,16 +6,18 @@ import type { Experiment } from '../../sim/engine/experiment.ts'
 import { runExperiment } from '../../sim/engine/run-experiment.ts'
 import { findScenario, SCENARIOS } from '../../sim/scenarios/all.ts'
 import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
+import { drawHonestExperiment } from '../../sim/swarm/draw-fair.ts'
 import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
 import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
+import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY } from './fleets.ts'
 import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
-  /** A scenario, `SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, one of the `OVERSHOOT_SWARMS`, or the file of a saved regression. */
+  /** A scenario, `SWARM`, `HONEST_SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, one of the `OVERSHOOT_SWARMS`, or the file of a saved regression. */
   readonly name: string
   readonly seed: number
 }
@@ -49,6 +51,10 @@ function experimentOf(name: string, seed: number): { experiment: Experiment; bou
   const fault = Object.entries(OVERSHOOT_SWARMS).find(([, swarm]) => swarm === name)?.[0]
   if (fault !== undefined) {
     const experiment = drawWithOvershoot(fault, seed)
+    return { experiment, bound: overshootBoundOf(experiment) }
+  }
+  if (name === HONEST_SWARM) {
+    const experiment = drawHonestExperiment(seed, 3 + (seed % 3), Number.POSITIVE_INFINITY)
     return { experiment, bound: overshootBoundOf(experiment) }
   }
   if (name === SWARM || name.endsWith('.json')) {

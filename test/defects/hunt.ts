@@ -6,7 +6,9 @@ import { examine, type Trial, trialsOf } from './examine.ts'
 // JSON.
 
 export interface Hunt {
-  /** The scenarios to try first. */
+  /** It has caught the defect before, so it usually ends the hunt. */
+  readonly first?: Trial | undefined
+  /** The scenarios to try next. */
   readonly likely: readonly string[]
   readonly seeds: number
   /** See `Defect.invariant`. */
@@ -35,24 +37,28 @@ async function examineOf(url: string | undefined): Promise<Examine | undefined> 
   return (build as { readonly examine: Examine }).examine
 }
 
-async function hunt({ likely, seeds, invariant, sound }: Hunt): Promise<Hunted> {
+function* trialsInOrder({ first, likely, seeds }: Hunt): Generator<Trial> {
+  if (first !== undefined) yield first
+  for (let seed = 1; seed <= seeds; seed++) yield* trialsOf(seed, likely)
+}
+
+async function hunt(wish: Hunt): Promise<Hunted> {
+  const { invariant, sound } = wish
   const examineSound = await examineOf(sound)
   const unsound: Found[] = []
   const found: Found[] = []
   let runs = 0
-  for (let seed = 1; seed <= seeds; seed++) {
-    for (const trial of trialsOf(seed, likely)) {
-      runs += 1
-      const violations = examine(trial).filter(
-        (one) => one.invariant === (invariant ?? one.invariant),
-      )
-      if (violations.length === 0) continue
-      const known = new Set(examineSound?.(trial).map(({ oracle }) => oracle))
-      for (const violation of violations) {
-        const isNew = !known.has(violation.oracle)
-        ;(isNew ? found : unsound).push({ trial, violation })
-        if (isNew && examineSound !== undefined) return { found, runs, unsound }
-      }
+  for (const trial of trialsInOrder(wish)) {
+    runs += 1
+    const violations = examine(trial).filter(
+      (one) => one.invariant === (invariant ?? one.invariant),
+    )
+    if (violations.length === 0) continue
+    const known = new Set(examineSound?.(trial).map(({ oracle }) => oracle))
+    for (const violation of violations) {
+      const isNew = !known.has(violation.oracle)
+      ;(isNew ? found : unsound).push({ trial, violation })
+      if (isNew && examineSound !== undefined) return { found, runs, unsound }
     }
   }
   return { found, runs, unsound }

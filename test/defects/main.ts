@@ -4,7 +4,7 @@ import { parseArgumentsOrPrintUsage } from '../../bench/harness/parse-arguments.
 import { DEFECTS } from './all.ts'
 import { Build } from './build.ts'
 import { type Defect, planted } from './defect.ts'
-import { withTable } from './docs-table.ts'
+import { recordedTrial, withTable } from './docs-table.ts'
 import type { Hunted } from './hunt.ts'
 import { measureRates } from './rates/detection-rates.ts'
 import type { SeedsToRun } from './rates/run-seeds.ts'
@@ -98,7 +98,8 @@ async function hunted(defect: Defect, seeds: number, sound: Build): Promise<Resu
   const build = await sound.with(defect)
   try {
     const { scenarios: likely, invariant } = defect
-    const wish = { likely, seeds, invariant, sound: sound.examineUrl }
+    const first = recordedTrial(readFileSync(RESULTS, 'utf8'), defect.name)
+    const wish = { first, likely, seeds, invariant, sound: sound.examineUrl }
     const found = await build.hunt(wish)
     return { defect, hunted: found, tookMs: performance.now() - startedMs }
   } finally {

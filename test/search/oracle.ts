@@ -24,6 +24,7 @@ export interface Failure<Experiment = unknown> extends Outcome {
 /** The parts of the time that the search gives to each oracle. */
 export const TIME_SHARES = {
   swarm: 4,
+  honest: 2,
   sum: 2,
   'sum-periods': 1,
   'equal-runs': 1,

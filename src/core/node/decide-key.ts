@@ -5,7 +5,7 @@ import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { openAccount } from './account.ts'
 import type { Allotments } from './allotments/allotments.ts'
-import { recordDecision } from './fair/fair-share.ts'
+import { adoptRefusal, recordDecision } from './fair/fair-share.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { adjustWithShare, decideWithShare, type LimitShare } from './limit-share.ts'
 import type { ModifierSource } from './modifier-source.ts'
@@ -38,7 +38,8 @@ export function decideKey(
   if (state.isFair && action === 'check' && cost > 0) {
     const refusal = node.heardRefusals.refusalOf(state, key, nowMs)
     if (refusal !== undefined && !node.replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
-    node.heardRefusals.passOn(state, key, nowMs)
+    const forMs = check.atLimitForMs ?? node.heardRefusals.atLimitForMs(state, key, nowMs)
+    if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, nowMs)
   } else if (action === 'reset' || action === 'refund') node.heardRefusals.remove(keyId(key))
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
@@ -48,7 +49,7 @@ export function decideKey(
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
-  if (state.isFair) recordDecision(state, key, action, decision, nowMs)
+  if (state.isFair) recordDecision(state, key, action, decision, share.limit, nowMs)
   overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
   return decision
 }

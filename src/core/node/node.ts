@@ -274,6 +274,7 @@ export class Node {
       trace,
       modifiers,
       account: request.account,
+      atLimitForMs: state.isFair ? this.heardRefusals.atLimitForMs(state, key, nowMs) : undefined,
     }
 
     // An adjustment may give tokens back, which ends a cached refusal.

@@ -20,6 +20,7 @@ export interface CountedCheck extends RemoteCheck {
   readonly trace: TraceContext | undefined
   readonly modifiers: CheckModifiers | undefined
   readonly account: Account | undefined
+  readonly atLimitForMs: number | undefined
 }
 
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
@@ -35,6 +36,7 @@ export function toInFlightCheck(
     trace,
     modifiers,
     account,
+    atLimitForMs,
     deadline,
     receipt,
   }: CountedCheck,
@@ -57,6 +59,7 @@ export function toInFlightCheck(
     trace,
     modifiers,
     account,
+    atLimitForMs,
     forwardedBy: undefined,
     triedNodes,
     deadline,

@@ -43,7 +43,10 @@ class Run {
   constructor(seed: number, podsMax: number, isPerNode: boolean) {
     this.#random = randomStream(seed, 'overshoot')
     this.#podsMax = Math.min(podsMax, pick([4, 8, 16, 30, isPerNode ? 100 : 60], this.#random))
-    const setting = drawSetting(this.#podsMax, isPerNode, this.#random)
+    const setting = {
+      ...drawSetting(this.#podsMax, isPerNode, this.#random),
+      isFair: seed % 3 === 2,
+    }
     this.#setting = setting
     this.#judge = new Judge(setting)
     this.#fleet = new Fleet({

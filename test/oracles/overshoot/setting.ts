@@ -13,6 +13,8 @@ export interface Setting {
   readonly overshoot: number
   /** Whether each node may admit that many tokens. */
   readonly isPerNode: boolean
+  /** `on_partition: fair` must not weaken the bound, because no pod fails. */
+  readonly isFair?: boolean
   /** The limits of the rule `api`. */
   readonly limits: readonly LimitPolicy[]
   /** The limit of the rule `quota`, which is not renewed during a run. */
@@ -68,7 +70,15 @@ export function accountRule(setting: Setting, version: number): Rule {
 function plainRule(name: string, limits: readonly LimitPolicy[], setting: Setting): Rule {
   const { overshoot: tokens, isPerNode } = setting
   const overshoot = isPerNode ? { tokens, isPerNode } : { tokens }
-  return { name, limits, overshoot, leases: false, ...(name !== 'api' && { hasNoHeaders: true }) }
+  const onPartition = setting.isFair ? 'fair' : 'majority'
+  return {
+    name,
+    limits,
+    overshoot,
+    onPartition,
+    leases: false,
+    ...(name !== 'api' && { hasNoHeaders: true }),
+  }
 }
 
 /** The bound of the manual while this many pods run. */

@@ -62,22 +62,16 @@ export function estimateBucket(
 export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number): void {
   if (store.refusedKeys === undefined || !store.table.hasFlag(row, ESTIMATED)) return
   for (const [index, { drainPerMs }] of store.limits.entries()) {
+    if (drainPerMs === 0) continue
     const highest = store.level(row, index, nowMs)
-    if (drainPerMs > 0) estimateBucket(store, row, index, { known: 0, highest }, nowMs)
+    store.setLevel(row, index, 0, nowMs)
+    estimateBucket(store, row, index, { known: 0, highest }, nowMs)
   }
 }
 
-/** Another node has refused the key. So estimated buckets get their highest levels after all. */
-export function adoptRefusal(
-  store: KeyStore,
-  row: number,
-  recoveryMs: number,
-  nowMs: number,
-): void {
-  const { refusedKeys, table } = store
-  if (refusedKeys === undefined || refusedKeys.has(row, nowMs)) return
-  refusedKeys.set(row, recoveryMs)
-  if (!table.hasFlag(row, ACTING) || !table.hasFlag(row, ESTIMATED)) return
+/** Call it when another node turns out to have refused the key. Estimated buckets get their highest levels. */
+export function raiseEstimates(store: KeyStore, row: number, nowMs: number): void {
+  if (!store.table.hasFlag(row, ACTING) || !store.table.hasFlag(row, ESTIMATED)) return
   for (const [index, { drainPerMs }] of store.limits.entries()) {
     const [known, highest] = [
       store.level(row, index, nowMs),

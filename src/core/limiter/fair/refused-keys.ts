@@ -2,6 +2,11 @@ import type { Decision } from '../decision.ts'
 import type { Limit } from '../limit.ts'
 import { reserve } from '../store/key-table.ts'
 
+/**
+ * Nodes need this time to notice a split. Each side already gets only a part of a key's checks then, so a key at
+ * its limit would seem to recover. A refusal without a share therefore counts for this much longer.
+ */
+export const UNNOTICED_MS = 3_000
 /** A small bucket is empty between two checks of a flood, so that is no sign of recovery yet. */
 const RECOVERY_MS_MIN = 1_000
 /** A flood would get the whole of each new window. So a short window must pass once without a refusal. */

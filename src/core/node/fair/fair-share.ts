@@ -1,9 +1,14 @@
 import type { Action } from '../../../../cluster/message.ts'
-import type { PartitionShare } from '../../../../cluster/partition/partition-policy.ts'
+import type {
+  PartitionShare,
+  PartitionLimit as SideLimit,
+} from '../../../../cluster/partition/partition-policy.ts'
 import { type PartitionLimit, UNPARTITIONED } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
-import { recoveryMsOf } from '../../limiter/fair/refused-keys.ts'
+import { raiseEstimates } from '../../limiter/fair/fair-levels.ts'
+import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
+import { SELF } from '../../limiter/store/actor-table.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 
@@ -23,19 +28,44 @@ export function fairLimit(
   return isRefused ? { type: 'share', share } : UNPARTITIONED
 }
 
+/** Another node has refused the key. That counts unless this node has just seen the key at its limit itself. */
+export function adoptRefusal(
+  state: RuleState,
+  key: KeyHash,
+  recoveryMs: number,
+  nowMs: number,
+): void {
+  const store = state.claim(key, nowMs)
+  const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
+  if (row === NO_ROW || store.refusedKeys?.has(row, nowMs - UNNOTICED_MS) !== false) return
+  store.refusedKeys.set(row, recoveryMs)
+  raiseEstimates(store, row, nowMs)
+}
+
 /** Call it after each decision, also in a healthy cluster: a split may begin before the key has recovered. */
 export function recordDecision(
   state: RuleState,
   key: KeyHash,
   action: Action,
   decision: Decision,
+  ofSide: SideLimit,
   nowMs: number,
 ): void {
+  const isSplit = ofSide.type === 'fair'
   const isRefusal = decision.type === 'refused'
-  const isUnused = action !== 'check' && decision.resetMs === 0
-  const store = isRefusal || isUnused ? state.presentStore(key) : undefined
-  if (store === undefined) return
+  const store = isSplit || isRefusal || action !== 'check' ? state.presentStore(key) : undefined
+  const refusedKeys = store?.refusedKeys
+  if (store === undefined || refusedKeys === undefined) return
   const row = store.table.find(key.hi, key.lo)
-  if (isRefusal) store.refusedKeys?.set(row, recoveryMsOf(store.limits, decision, nowMs))
-  else store.refusedKeys?.remove(row)
+  if (isRefusal) {
+    refusedKeys.set(row, recoveryMsOf(store.limits, decision, nowMs) + (isSplit ? 0 : UNNOTICED_MS))
+    return
+  }
+  if (!refusedKeys.has(row, nowMs)) return
+  if (action !== 'check' && decision.resetMs === 0) {
+    refusedKeys.set(row, nowMs)
+  } else if (isSplit && store.limits[decision.limit]?.drainPerMs) {
+    // A key that uses its share keeps it until its bucket is empty.
+    refusedKeys.set(row, Math.max(refusedKeys.recoveryMs(row), nowMs + decision.resetMs))
+  }
 }

@@ -1,12 +1,12 @@
 import type { ListExtent } from '../../../../cluster/overshoot/overshoot-message.ts'
 import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
+import { usedUpOf } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import { busyLevel, shownLimit, UNUSED, usedAt } from '../../limiter/overshoot/key-level.ts'
 import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
-import { keyAtLimit } from '../fair/heard-refusals.ts'
 import { FormerLimits } from './former-limits.ts'
 import { type KeyOfRule, type Listing, NearKeys } from './near-keys.ts'
 import { NearRumours } from './near-rumours.ts'
@@ -100,7 +100,7 @@ export class KeyLister {
     // A mere question may name another tier than the checks of the key do.
     if (cost === 0 && nearKeys.get(keyId(key)) === 'near') {
       if (state.tables !== undefined) nearKeys.setPinned(key, true)
-      this.#updateAtLimit(state, state.presentStore(key), key, nowMs)
+      this.#updateUsedUp(state, state.presentStore(key), key, nowMs)
       return
     }
     nearKeys.setPinned(key, false)
@@ -121,13 +121,13 @@ export class KeyLister {
   /** Call it when the level of a key has changed, which this node decides by `store`. */
   update(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
     this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
-    this.#updateAtLimit(state, store, key, nowMs)
+    this.#updateUsedUp(state, store, key, nowMs)
   }
 
-  #updateAtLimit(state: RuleState, store: KeyStore | undefined, key: KeyHash, nowMs: number): void {
+  #updateUsedUp(state: RuleState, store: KeyStore | undefined, key: KeyHash, nowMs: number): void {
     const [{ nearKeys }, id] = [this, keyId(key)]
     if (state.isFair && store !== undefined && nearKeys.get(id) === 'near')
-      nearKeys.setAtLimit(id, keyAtLimit(state, store, key, nearKeys.atLimit(id), nowMs))
+      nearKeys.setUsedUp(id, usedUpOf(state, store, key, nowMs))
   }
 
   /** The level of a key does not show what Envoys may use of it. */

@@ -1,8 +1,8 @@
+import type { UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { KeyLevel } from '../../limiter/overshoot/key-level.ts'
 import { HEAD } from '../../limiter/store/key-table.ts'
-import type { KeyAtLimit } from '../fair/heard-refusals.ts'
 
 /** The level of a busy key, under the limits with this fingerprint. */
 export interface ListedLevel extends KeyLevel {
@@ -24,7 +24,7 @@ interface ListedKey extends KeyOfRule {
   isPinned: boolean
   /** The key stays near until this time, whatever its level is. */
   keptUntilMs: number
-  atLimit: KeyAtLimit | undefined
+  usedUp: UsedUp | undefined
 }
 
 /** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
@@ -92,7 +92,7 @@ export class NearKeys {
         listing,
         isPinned: false,
         keptUntilMs: 0,
-        atLimit: undefined,
+        usedUp: undefined,
       })
     if (known === undefined) this.#dueReviews += 2
     this.#options.onChange(id)
@@ -110,15 +110,15 @@ export class NearKeys {
     if (listed?.listing === 'near') listed.keptUntilMs = untilMs
   }
 
-  atLimit(id: number): KeyAtLimit | undefined {
-    return this.#keys.get(id)?.atLimit
+  usedUp(id: number): UsedUp | undefined {
+    return this.#keys.get(id)?.usedUp
   }
 
   /** For a near key. */
-  setAtLimit(id: number, atLimit: KeyAtLimit | undefined): void {
+  setUsedUp(id: number, usedUp: UsedUp | undefined): void {
     const listed = this.#keys.get(id)
-    if (listed === undefined || listed.atLimit === atLimit) return
-    listed.atLimit = atLimit
+    if (listed === undefined || listed.usedUp?.untilMs === usedUp?.untilMs) return
+    listed.usedUp = usedUp
     this.#options.onChange(id)
   }
 

@@ -3,10 +3,10 @@ import type {
   BucketHistory,
   BusyKey,
   ListExtent,
-  ListedRefusal,
   NearRumour,
   OvershootStage,
   OvershootSyncMessage,
+  UsedUpKey,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import {
   FRAME_BUSY_KEYS_MAX,
@@ -17,7 +17,6 @@ import {
   NEAR_KEYS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import { keyId } from '../../limiter/key-hash.ts'
-import { toListedRefusal } from '../fair/heard-refusals.ts'
 import type { Epochs } from './epochs.ts'
 import type { Listing, NearKeys } from './near-keys.ts'
 import { ReportReceiver, ReportSender } from './report-channel.ts'
@@ -187,7 +186,7 @@ export class OvershootPeer {
     if (isNewList) this.#changedKeys = new Set(list?.ids())
     else if (rumours.length === 0 && !this.#hasNews(own)) return undefined
     this.#copiedList = list
-    const { nearKeys, farKeys, busyKeys, keysAtLimit } = this.#takeChanges(nowMs)
+    const { nearKeys, farKeys, busyKeys, usedUpKeys } = this.#takeChanges(nowMs)
     const isPartial = this.#changedKeys.size > 0
     this.#sent = {
       type: 'overshoot-sync',
@@ -209,7 +208,7 @@ export class OvershootPeer {
       busyKeys,
       rumours,
       histories: this.#takeHistories(),
-      keysAtLimit,
+      usedUpKeys,
     }
     this.#noteOwnList()
     return this.#sent
@@ -217,23 +216,26 @@ export class OvershootPeer {
 
   #takeChanges(
     nowMs: number,
-  ): Pick<OvershootSyncMessage, 'nearKeys' | 'farKeys' | 'busyKeys' | 'keysAtLimit'> {
-    const keysAtLimit: ListedRefusal[] = []
+  ): Pick<OvershootSyncMessage, 'nearKeys' | 'farKeys' | 'busyKeys' | 'usedUpKeys'> {
+    const usedUpKeys: UsedUpKey[] = []
     const [nearKeys, farKeys, busyKeys]: [number[], number[], BusyKey[]] = [[], [], []]
     for (const id of this.#changedKeys) {
       const isFull = nearKeys.length + farKeys.length === FRAME_NEAR_KEYS_MAX
-      if (isFull || busyKeys.length + keysAtLimit.length === FRAME_BUSY_KEYS_MAX) break
+      if (isFull || busyKeys.length + usedUpKeys.length === FRAME_BUSY_KEYS_MAX) break
       this.#changedKeys.delete(id)
       const listing = this.#copiedList?.get(id)
       if (listing === undefined) farKeys.push(id)
       else nearKeys.push(id)
-      const atLimit = this.#copiedList?.atLimit(id)
-      if (atLimit !== undefined) keysAtLimit.push(toListedRefusal(id, atLimit, nowMs))
+      const usedUp = this.#copiedList?.usedUp(id)
+      if (usedUp !== undefined && usedUp.untilMs > nowMs) {
+        const { limitsId, limit, untilMs } = usedUp
+        usedUpKeys.push({ id, limitsId, limit, forMs: Math.floor(untilMs - nowMs) })
+      }
       if (typeof listing !== 'object') continue
       const { limitsId, used, freeAtMs } = listing
       busyKeys.push({ id, limitsId, used, freeInMs: Math.max(0, freeAtMs - nowMs) })
     }
-    return { nearKeys, farKeys, busyKeys, keysAtLimit }
+    return { nearKeys, farKeys, busyKeys, usedUpKeys }
   }
 
   #takeHistories(): readonly BucketHistory[] {
