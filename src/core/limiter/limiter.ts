@@ -346,10 +346,11 @@ export class Limiter {
     const levels = new LevelsWriter(levelNumbersMax, rulesMax, nowMs)
     for (const { store } of this.#ruleStates) {
       const { table } = store
+      const state = this.rule(ruleOfSharedTable(store.tableName) ?? store.tableName)
       for (const key of keysToTransfer(store, nowMs)) {
         if (!table.hasFlag(key, HEAD) || !isMoved(table.hi(key))) continue
         counts.addOwnRows(store, key, 0)
-        levels.addKey(store.ofKey(key), key)
+        levels.addKey(store.ofKey(key), key, state?.hasOvershoot === true)
       }
     }
     return { counts: counts.finish(), levels: levels.finish() }

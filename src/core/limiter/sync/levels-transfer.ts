@@ -61,13 +61,17 @@ export class LevelsWriter {
    * Adds the buckets of a key, which has the limits of `store`. Skips a key that this node does not
    * decide.
    */
-  addKey(store: KeyStore, key: number): void {
+  addKey(store: KeyStore, key: number, hasOvershoot: boolean): void {
     if (!store.table.hasFlag(key, HEAD) || !store.table.hasFlag(key, ACTING)) return
     const size = 2 + LEVEL_FIELDS * store.limits.length
     const { entries } = this.#blockFor(store, size)
     entries.push(store.table.hi(key), store.table.lo(key))
     for (let limit = 0; limit < store.limits.length; limit++) {
-      const level = Math.ceil(store.level(key, limit, this.#nowMs))
+      const level = Math.ceil(
+        hasOvershoot
+          ? levelWithoutShare(store, key, limit, this.#nowMs)
+          : store.level(key, limit, this.#nowMs),
+      )
       const folded = countedUnits(store, key, limit, this.#nowMs)
       const ageMs = windowAgeMs(store, key, limit, this.#nowMs)
       entries.push(Math.min(level, LEVEL_MAX), Math.min(folded, LEVEL_MAX), ageMs)
@@ -132,6 +136,17 @@ export function applyLevels(
 
 function beginsWith(meters: readonly number[], first: readonly number[]): boolean {
   return first.every((value, at) => value === meters[at])
+}
+
+/**
+ * The level of a bucket without the extra charges of a share. The next owner would take them for the debt of an
+ * overshoot, and keep them after the split.
+ */
+function levelWithoutShare(store: KeyStore, key: number, index: number, nowMs: number): number {
+  const level = store.level(key, index, nowMs)
+  const isBucket = (store.limits[index] as Limit).drainPerMs > 0
+  if (!isBucket || store.chargedMultiplier(key) === 1) return level
+  return Math.min(level, store.replicatedLevel(key, index, nowMs))
 }
 
 /** For limits whose windows open with their first use: how long ago the window opened. Otherwise 0. */

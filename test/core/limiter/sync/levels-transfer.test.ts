@@ -4,6 +4,7 @@ import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { RuleState } from '../../../../src/core/limiter/tables/rule-state.ts'
 import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { stateFor } from '../own-limits.ts'
 
 const RULE = ruleOf(policyOf(100, 1_000, 100))
 const everything = () => true
@@ -68,6 +69,19 @@ describe('a transferred key', () => {
     transferKeys(from, to, nowMs)
     expect(take(to, 100, nowMs)).toBe(0)
   })
+
+  it.each([undefined, policyOf(100, 86_400_000, 100)])(
+    'does not take the extra charges of a split for the debt of an overshoot: %#',
+    (limit) => {
+      const rule = { ...ruleOf(policyOf(100, 3_600_000, 100)), overshoot: { tokens: 20 } }
+      const [from, to] = twoLimiters(rule)
+      const [before, after] = [stateFor(from, limit && [limit]), stateFor(to, limit && [limit])]
+      const key = before.hash('key')
+      before.decide(key, 5, NOW_MS, { type: 'share', share: { reached: 1, members: 3 } })
+      transferKeys(from, to, NOW_MS)
+      expect(after.decide(key, 0, NOW_MS)).toMatchObject({ remaining: 95 })
+    },
+  )
 
   it('never has a higher level than its counts allow', () => {
     const [from, to] = twoLimiters(RULE)
