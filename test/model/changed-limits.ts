@@ -52,6 +52,7 @@ export function usesFor(
     (other) => isBucket(other) === isBucket(limit) && memoryMs(other) >= refillMs(limit),
   )
   const lateMs = Math.max(...slicesMs([limit, ...former, ...(isKnown ? [] : ofRule)]))
+  const [firstRequestMs = nowMs] = periods.slice(since).flatMap((one) => one.firstRequestMs ?? [])
   const isOldestFirst = reading.isStrict && !former.every(isBucket)
   return (isOldestFirst ? cancelOldest(uses, begin.fromMs.min) : uses).flatMap((use) => {
     if (use.atMs.min >= begin.fromMs.min) return [use]
@@ -61,7 +62,7 @@ export function usesFor(
     const { tokensElsewhere } = use
     if (!isBucket(limit) || use.debt === undefined)
       return [{ ...use, tokens: tokensElsewhere, atMs }]
-    const debt = { ...use.debt, min: unpaid(use, periods.slice(0, since), begin.fromMs.max) }
+    const debt = { ...use.debt, min: unpaid(use, periods.slice(0, since), firstRequestMs) }
     return [
       { ...use, tokens: { ...tokensElsewhere, min: tokensElsewhere.min + debt.min }, debt, atMs },
     ]
@@ -69,8 +70,8 @@ export function usesFor(
 }
 
 /**
- * The least that is left of a debt when the limits change: until then, the fastest of the former
- * buckets may have paid it. Under windows alone, a debt ends with the window.
+ * The least that is left of a debt at the key's first request under new limits: until then, the fastest
+ * of the former buckets may have paid it. Under windows alone, a debt ends with the window.
  */
 function unpaid({ debt, atMs }: Use, former: readonly Period[], changedMs: number): number {
   const later = former.filter((_, at) => (former[at + 1]?.fromMs.max ?? changedMs) >= atMs.min)

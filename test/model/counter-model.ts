@@ -33,7 +33,7 @@ export class CounterModel {
 
   /** What each limit says about a check that is decided at some time within `atMs`. */
   states(limits: readonly Limit[], cost: number, atMs: Range): readonly LimitState[] {
-    this.#periods = this.#periodsWith(limits, atMs)
+    this.#onRequest(limits, atMs)
     const states = limits.map((limit) => stateOf(limit, this.#history, cost, atMs))
     if (!this.#isPromised(limits, cost, atMs)) return states
     // If the promise was too early, the range is empty and no answer is right.
@@ -71,7 +71,7 @@ export class CounterModel {
         this.#addUse({ limits, tokens: { min: tokens, max: 0 }, atMs, isForced: false })
       return
     }
-    this.#periods = this.#periodsWith(limits, atMs)
+    this.#onRequest(limits, atMs)
     if (tokens === 0) return
     const states = limits.map((limit) => stateOf(limit, this.#history, 0, atMs))
     this.#add({
@@ -98,6 +98,11 @@ export class CounterModel {
     this.#lastId += 1
     this.#uses.push({ id: this.#lastId, ...use })
     if (use.tokens.max > 0) this.#promised = undefined
+  }
+
+  #onRequest(limits: readonly Limit[], atMs: Range): void {
+    const periods = this.#periodsWith(limits, atMs)
+    this.#periods = periods.with(-1, { firstRequestMs: atMs.max, ...(periods.at(-1) as Period) })
   }
 
   #periodsWith(limits: readonly Limit[], fromMs: Range): readonly Period[] {

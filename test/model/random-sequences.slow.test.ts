@@ -53,6 +53,12 @@ test('a settlement is drawn for the limits of its reservation', async () => {
   expect(failures.join('\n\n')).toBe('')
 })
 
+test('a debt drains at the former rate until the first check under an override', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: oneKeySequence, sequences: 1 }
+  const { failures } = await playRandomSequences({ ...run, firstSeed: 726_400_782 })
+  expect(failures.join('\n\n')).toBe('')
+})
+
 /** Takes one token too few for a cost of 3. */
 class WrongClient extends MemoryClient {
   override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {

@@ -53,6 +53,8 @@ export interface Use {
 export interface Period {
   readonly limits: readonly Limit[]
   readonly fromMs: Range
+  /** The latest time of the first check or correction under these limits. Absent until then. */
+  readonly firstRequestMs?: number
 }
 
 /** All that has happened to a key. */

@@ -56,6 +56,17 @@ test('a debt goes beyond the new burst', () => {
   expect(state.useOf(key, NOW_MS)).toEqual([17])
 })
 
+test('a debt drains at the former rate until the first check under slower limits', () => {
+  const limiter = limiterOf([ruleOf(limitBy(BUCKET, 10, HOUR_MS))])
+  const key = stateFor(limiter).hash('key')
+  stateFor(limiter).adjust('penalise', key, 18, NOW_MS)
+  const slower = stateFor(limiter, [limitBy(BUCKET, 6, 24 * HOUR_MS)])
+  const waitOf = (hours: number) => ({ retryAfterMs: hours * HOUR_MS })
+  // Half an hour pays 5 of the 8 tokens. Each of the other 3 takes 4 hours.
+  expect(slower.decide(key, 0, NOW_MS + HOUR_MS / 2)).toMatchObject(waitOf(12))
+  expect(slower.decide(key, 0, NOW_MS + HOUR_MS)).toMatchObject(waitOf(11.5))
+})
+
 test('a limit that the key had before keeps its exact level', () => {
   const changes = fc.property(anyLimit, anyLimit, fc.nat(HOUR_MS / 2), (kept, added, pauseMs) => {
     const limiter = limiterOf([ruleOf(kept)])
