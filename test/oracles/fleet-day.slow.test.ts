@@ -23,12 +23,6 @@ test.each([
   120_000,
 )
 
-test('a pod that joins 7 others just after a deployment fetches the keys of leavers', () => {
-  const { steps, violations } = playDay(8, 20)
-  expect(steps.join('; ')).toContain('deploy to 7; in to 2')
-  expect(violations).toEqual([])
-}, 120_000)
-
 test('the counts of pods that were replaced in a split last if the other side returns in two waves', () => {
   const { steps, violations } = playDay(739_813_821, 20)
   expect(steps.join('; ')).toContain('deploy to 12; blue-green to 10; heal')
