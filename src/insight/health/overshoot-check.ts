@@ -58,17 +58,21 @@ export function checkOvershoot({
   const findings = overshootForwards.flatMap(findingsOf)
   if (findings.length === 0)
     return { result: 'pass', detail: 'no rule with overshoot forwards most of its checks' }
+  const withRules = (remedy: string) => {
+    const rules = findings.filter((one) => one.remedy === remedy).map(({ rule }) => rule)
+    return `${rules.length === 1 ? 'rule' : 'rules'} ${rules.join(', ')}: ${remedy}`
+  }
   return {
     result: 'warn',
     detail: findings.map(({ text }) => text).join('; '),
-    mend: [...new Set(findings.map(({ remedy }) => remedy))].join('; '),
+    mend: [...new Set(findings.map(({ remedy }) => remedy))].map(withRules).join('; '),
   }
 }
 
 function findingsOf({ rule, checks, forwarded }: RuleForwards) {
   const finding = (reason: string, amount: string) => {
     const { cause, remedy } = explain(reason)
-    return { text: `rule ${rule} forwards ${amount} because ${cause}`, remedy }
+    return { rule, text: `rule ${rule} forwards ${amount} because ${cause}`, remedy }
   }
   const { overflow = 0 } = forwarded
   const ofOverflow = overflow > 0 ? [finding('overflow', 'checks')] : []

@@ -85,6 +85,18 @@ test.each([
   expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).result).toBe('pass')
 })
 
+test('each remedy names its rules', async () => {
+  const { cluster } = await start(1)
+  const overshootForwards = [
+    { rule: 'api', checks: 100, forwarded: { partition: 90 } },
+    { rule: 'plan', checks: 100, forwarded: { key_limits: 90 } },
+    { rule: 'search', checks: 100, forwarded: { partition: 90 } },
+  ]
+  expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).mend).toBe(
+    'rules api, search: fix the network; rule plan: use tiers for limits that many keys share',
+  )
+})
+
 test.each([10_000, 60_000])('the hits of a store are counted: %i ms', async (windowMs) => {
   const { cluster, ask, counted } = await start()
   const store = new WeirStore({ client: virtualClient(cluster, 0) })
