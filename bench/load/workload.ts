@@ -13,8 +13,8 @@ export interface Limit {
   readonly isLocal?: boolean
   /** Absent: busy keys get automatic leases. */
   readonly leases?: boolean
-  /** In tokens. Absent: the rule is exact. */
-  readonly overshoot?: number
+  /** As in a rules file, such as `1/node`. Absent: the rule is exact. */
+  readonly overshoot?: string
 }
 
 /**
@@ -35,7 +35,7 @@ rules:
 ${optionalField('leases', leases)}${optionalField('overshoot', overshoot)}`
 }
 
-function optionalField(name: string, value: boolean | number | undefined): string {
+function optionalField(name: string, value: boolean | string | undefined): string {
   return value === undefined ? '' : `    ${name}: ${value}\n`
 }
 

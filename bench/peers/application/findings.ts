@@ -30,8 +30,8 @@ export interface ApplicationFindings {
   readonly addedRoundTripUs: number
 }
 
-/** One token for each node but the owner, in the largest fleet of the typical workload. */
-export const TYPICAL_OVERSHOOT = 11
+/** The value that the manual recommends. */
+export const TYPICAL_OVERSHOOT = '1/node'
 
 export const TYPICAL_ROUTES = {
   redis: ROUTES.redis,
