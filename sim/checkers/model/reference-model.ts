@@ -205,7 +205,7 @@ export class ReferenceKey extends KeyMeters {
     return this.#bookings.length > 0
   }
 
-  /** Tokens of the reports that count for one of these times. */
+  /** The tokens of the reports whose time of admission `isIncluded` accepts. */
   bookedFor(isIncluded: (admittedMs: number) => boolean): number {
     return this.#bookings.reduce((sum, one) => sum + (isIncluded(one.admittedMs) ? one.cost : 0), 0)
   }
