@@ -105,9 +105,8 @@ export function lowestFold(
     cursorMs = usedMs
     const levelMax = Math.max(level, meter.capacityUnits)
     const owed = owedTokens(counters, debts, slice, tokens)
-    level += (tokens - owed) * meter.tokenUnits
-    if (level > levelMax && startMs <= debtSinceMs) level = levelMax
-    level += owed * meter.tokenUnits
+    const filled = level + (tokens - owed) * meter.tokenUnits
+    level = (startMs <= debtSinceMs ? Math.min(filled, levelMax) : filled) + owed * meter.tokenUnits
   }
   return Math.max(0, level - meter.drainPerMs * (nowMs - cursorMs))
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { fold, type Meter } from '../../crdt/fold.ts'
+import { fold, lowestFold, type Meter } from '../../crdt/fold.ts'
 import { oldestLive, SlicedCounters, sliceAt } from '../../crdt/sliced-counter.ts'
 import { createLimit, type Limit } from '../../src/core/limiter/limit.ts'
 import { propertyRuns } from '../support/property-runs.ts'
@@ -254,5 +254,23 @@ describe('the property that a fold is never below the true level', () => {
   ])('fails for a fold that %s', (_, variant, clockAheadMsMax) => {
     const property = neverBelowTrueLevel(variantFold(variant), clockAheadMsMax)
     expect(fc.check(property, seeded).failed).toBe(true)
+  })
+})
+
+describe('the lowest fold', () => {
+  const lowestOf = (history: History) => lowestFold(countersOf(history), ACTORS, history.limit, history.nowMs)
+
+  it('is never above the true level', () => {
+    const isSafe = (history: History) => lowestOf(history) <= trueLevel(history)
+    fc.assert(fc.property(histories(), isSafe), { numRuns: propertyRuns(200) })
+  })
+
+  it('lacks at most what drains in one slice if the bucket was empty at the horizon', () => {
+    const isTight = ({ limit, nowMs, admissions }: History) => {
+      const sinceMs = horizon(limit, nowMs, admissions)
+      const recent = { limit, nowMs, admissions: admissions.filter(({ atMs }) => atMs >= sinceMs) }
+      return lowestOf(recent) >= trueLevel(recent) - limit.drainPerMs * limit.sliceMs
+    }
+    fc.assert(fc.property(histories(), isTight), { numRuns: propertyRuns(200) })
   })
 })

@@ -55,6 +55,7 @@ const LARGEST = {
     uncountedMs: LARGE + 2,
     pauses,
   }),
+  usedUpKeys: [{ id: LARGE, limitsId: WORD, limit: 2, forMs: LARGE + 3 }],
 } satisfies OvershootSyncMessage
 
 test('the largest message of `overshoot` fits into a frame, and arrives unchanged', () => {

@@ -150,14 +150,16 @@ const check: fc.Arbitrary<ForwardedCheck> = fc
     ageMs: word,
     hops: fc.nat(HOPS_MAX),
     validForMs: fc.option(fc.nat(FORWARD_STALE_MS), { nil: undefined }),
+    atLimitForMs: fc.option(word, { nil: undefined }),
     requestedLeaseTokens: fc.option(fc.nat(LEASE_TOKENS_MAX), { nil: undefined }),
     trace: fc.option(trace, { nil: undefined }),
   })
-  .map(({ ageMs, validForMs, requestedLeaseTokens, trace, ...others }) => ({
+  .map(({ ageMs, atLimitForMs, validForMs, requestedLeaseTokens, trace, ...others }) => ({
     ...others,
     ...(others.hops === 0 && { hops: 1, isForHolder: true as const }),
     ...(others.action === 'undo' && { ageMs }),
     ...(requestedLeaseTokens !== undefined && { requestedLeaseTokens }),
+    ...(atLimitForMs !== undefined && { atLimitForMs }),
     ...(validForMs !== undefined && { validForMs }),
     ...(trace !== undefined && { trace }),
   }))

@@ -1,7 +1,9 @@
 import { lowestFold } from '../../../../crdt/fold.ts'
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
-import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
-import { countedLevel } from '../algorithms/counted-level.ts'
+import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { countedSince } from '../algorithms/counted-level.ts'
+import { setWindow } from '../algorithms/first-hit-window.ts'
+import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { Limit } from '../limit.ts'
 import { ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -95,11 +97,15 @@ export function recountWindow(
   nowMs: number,
 ): void {
   const limit = store.limits[index] as Limit
-  if (before.level > 0 && before.replicatedLevel !== before.level) {
-    const counted = Math.min(before.level + tokens, countedLevel(limit, store, row, index, nowMs))
-    store.setLevel(row, index, Math.max(before.level, counted), nowMs)
-    return
-  }
-  store.setBucket(row, index, 0, 0)
-  limit.algorithm.initialiseBucket(limit, store, row, index, nowMs)
+  const [isOpen, ownOpenedMs] = [before.level > 0, store.bucketTimeMs(row, index)]
+  let first = firstSliceInWindow(limit, nowMs)
+  if (isOpen && before.replicatedLevel !== before.level)
+    first = limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
+  else if (!isOpen && store.bucketLevel(row, index) >= 1)
+    first = Math.max(first, sliceAt(limit, ownOpenedMs + limit.policy.rate.periodMs))
+  const level = Math.min(before.level + tokens, countedSince(limit, store, row, index, first))
+  if (level <= before.level) return
+  while (store.netCount(row, index, first) === 0) first += 1
+  const openedMs = Math.min(isOpen ? ownOpenedMs : nowMs, (first + 1) * limit.sliceMs)
+  setWindow(limit, store, row, index, level, { openedMs, usedMs: nowMs })
 }
