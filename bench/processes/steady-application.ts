@@ -78,10 +78,20 @@ async function connectRedis({ hosts, port }: Connection): Promise<Limiter> {
 async function connectWeir({ hosts, port }: Connection): Promise<Limiter> {
   const { createClient }: typeof ClientLibrary = await import(CLIENT_BUNDLE)
   const url = hosts.map((host) => `http://${host}:${port}`)
-  const client = createClient({ url, onFailure: 'closed', deadlineMs: DEADLINE_MS })
+  const options = { onFailure: 'closed', deadlineMs: DEADLINE_MS } as const
+  const client = createClient({ url, ...options })
+  const ownNode = createClient({ url: url.slice(0, 1), ...options })
+  const nextNode = createClient({ url: url.slice(1, 2), ...options })
+  /** If its node is killed, a customer connects to the next one. Both attempts count towards the deadline. */
+  const askOneNode = async (check: Pick<Customer, 'rule' | 'key'>) => {
+    const answer = await ownNode.check(check)
+    return answer.failure === undefined ? answer : nextNode.check(check)
+  }
   return {
-    async check({ rule, key }) {
-      const answer = await client.check({ rule, key })
+    async check({ rule, key, keepsToOneNode }) {
+      const answer = await (keepsToOneNode
+        ? askOneNode({ rule, key })
+        : client.check({ rule, key }))
       if (answer.failure !== undefined) return 'failed'
       return answer.allowed ? 'admitted' : 'refused'
     },

@@ -7,6 +7,7 @@ import {
   quotaCustomers,
   rateCustomers,
   scheduleOf,
+  stickyCustomers,
 } from '../../bench/peers/sentinel/workload.ts'
 
 const GREEDY: Customer = { rule: 'rate', key: 'a', isHonest: false, perSecond: 30, machines: [0] }
@@ -128,6 +129,15 @@ describe('the load', () => {
     const [first = [], second = []] = [0, 1].map((machine) => scheduleOf(shared, machine, 1_000))
     expect([first.length, second.length]).toEqual([40, 10])
     expect(first).toEqual(first.toSorted((a, b) => a.atMs - b.atMs))
+  })
+
+  test('has customers who keep to one node, for each rule, owner and machine', () => {
+    const sticky = stickyCustomers({ rate: keys, quota: keys }, customers)
+    const all = [...customers, ...sticky]
+    expect(new Set(all.map(({ rule, key }) => `${rule} ${key}`)).size).toBe(all.length)
+    expect(sticky.every(({ isHonest, keepsToOneNode }) => isHonest && keepsToOneNode)).toBe(true)
+    const cases = sticky.map(({ rule, key, machines }) => `${rule} ${key[0]} ${machines}`)
+    expect(new Set(cases).size).toBe(2 * 3 * 3)
   })
 
   test('says so if a node owns too few keys', () => {

@@ -8,7 +8,7 @@ import { DOWN_AFTER_MS, REPLICA_LAG_SECONDS_MAX } from './redis-settings.ts'
 import { sentinelTable } from './table.ts'
 import { DEADLINE_MS, HONEST_SHARE, LIMITS } from './workload.ts'
 
-/** A fault outlasts the 10 s after which a majority of Weir admits the whole limit. */
+/** A fault lasts several times as long as a failover of Redis. */
 const FULL: Plan = {
   rounds: { rounds: 5, roundMs: 1_000, warmUpMs: 8_000 },
   timeline: { leadInMs: 3_000, faultMs: 15_000, healedMs: 15_000 },
@@ -42,7 +42,7 @@ function about({ rounds, timeline, times }: Plan): string {
   return [
     `Redis ${versionOf('redis-server', '--version')}. Three machines (network namespaces) have an application each, and a Sentinel or a node. The deciding process is the primary of Redis, or the node that owns a third of the keys.`,
     `Limits are a rate of ${LIMITS.rate.text} and a quota of ${LIMITS.quota.text}. Honest customers use ${100 * HONEST_SHARE} % of theirs, and the others exceed them. A check fails if it has no decision after ${DEADLINE_MS} ms.`,
-    `Redis has \`down-after-milliseconds ${DOWN_AFTER_MS}\`, \`min-replicas-max-lag ${REPLICA_LAG_SECONDS_MAX}\` and ioredis with \`failoverDetector\`. Weir has its defaults.`,
+    `Redis has \`down-after-milliseconds ${DOWN_AFTER_MS}\`, \`min-replicas-max-lag ${REPLICA_LAG_SECONDS_MAX}\` and ioredis with \`failoverDetector\`. Weir has \`on_partition: fair\`.`,
     `Processor time is that of applications and all servers: ${turns}. A fault lasts ${timeline.faultMs / 1_000} s, and the time after a split ${timeline.healedMs / 1_000} s: ${runs}.`,
   ].join('\n')
 }

@@ -7,7 +7,13 @@ import { type Deployment, FAULTY_MACHINE, Machines } from './machines.ts'
 import { deployRedis, REDIS_SETUPS } from './redis.ts'
 import type { Cost, Findings, Phase } from './table.ts'
 import { deployWeir } from './weir.ts'
-import { type Customer, quotaCustomers, rateCustomers, type Timeline } from './workload.ts'
+import {
+  type Customer,
+  quotaCustomers,
+  rateCustomers,
+  stickyCustomers,
+  type Timeline,
+} from './workload.ts'
 
 export interface Plan {
   readonly rounds: Rounds
@@ -127,7 +133,8 @@ async function runTurn(deployment: Deployment, customers: readonly Customer[], t
  */
 async function runFault(machines: Machines, fault: Fault, timeline: Timeline): Promise<Errors[][]> {
   const { deployments, keys } = await deployAll(machines)
-  const customers = [...rateCustomers(keys.rate, 1), ...quotaCustomers(keys.quota, timeline)]
+  const routed = [...rateCustomers(keys.rate, 1), ...quotaCustomers(keys.quota, timeline)]
+  const customers = [...routed, ...stickyCustomers(keys, routed)]
   const { leadInMs } = timeline
   const healMs = leadInMs + timeline.faultMs
   const endMs = fault === 'split' ? healMs + timeline.healedMs : healMs

@@ -14,12 +14,13 @@ export interface WeirDeployment extends Deployment {
   readonly keys: Readonly<Record<Rule, KeysByOwner>>
 }
 
-/** Starts three nodes with default options and rules. Resolves when they agree on the owners. */
+/** Starts three nodes with default options and the policy `fair`. Resolves when they agree on the owners. */
 export async function deployWeir(machines: Machines): Promise<WeirDeployment> {
   const secretFile = join(machines.stand.folder, 'secret.key')
   await writePreSharedKey(secretFile)
   const rules = Object.entries(LIMITS).map(([name, { text, count }]) => ({
     name,
+    on_partition: 'fair',
     limits: [{ rate: text, burst: count }],
   }))
   const rulesFile = machines.stand.write('rules.yaml', JSON.stringify({ version: 1, rules }))

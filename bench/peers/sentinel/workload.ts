@@ -24,6 +24,8 @@ export interface Customer {
   readonly perSecond: number
   /** Its checks go to the applications on these machines in turn. */
   readonly machines: readonly number[]
+  /** Under Weir, its checks go to the node on the application's machine, and not to the owner. */
+  readonly keepsToOneNode?: boolean
 }
 
 export interface Timeline {
@@ -57,6 +59,24 @@ export function quotaCustomers(keys: KeysByOwner, timeline: Timeline): Customer[
     greedy(usingAllIn(leadInMs + faultMs + healedMs / 3)),
     ...honest(usingAllIn(leadInMs + faultMs + healedMs) * HONEST_SHARE),
   ])
+}
+
+/** For each honest customer of `others`, another one with the same demand and owner who keeps to one node. */
+export function stickyCustomers(
+  keys: Readonly<Record<Rule, KeysByOwner>>,
+  others: readonly Customer[],
+): Customer[] {
+  const taken = new Set(others.map(({ rule, key }) => `${rule} ${key}`))
+  return others
+    .filter(({ isHonest }) => isHonest)
+    .map((customer) => {
+      const { rule } = customer
+      const owned = keys[rule].find((some) => some.includes(customer.key))
+      const key = owned?.find((one) => !taken.has(`${rule} ${one}`))
+      if (key === undefined) throw new Error(`a node owns too few keys of ${rule}`)
+      taken.add(`${rule} ${key}`)
+      return { ...customer, key, keepsToOneNode: true }
+    })
 }
 
 function greedy(perSecond: number): Demand {
