@@ -24,6 +24,8 @@ export interface Series {
   readonly formula?: readonly Point[]
   /** Default: the next colour of the theme. */
   readonly colour?: string
+  /** Whether this line hides others with equal values. Default: the last one does. */
+  readonly isInFront?: boolean
 }
 
 /** A period with a fault, as a shaded area. */
@@ -38,6 +40,8 @@ export interface LineChart {
   readonly y: AxisOptions
   readonly series: readonly Series[]
   readonly periods?: readonly Period[]
+  /** Of the plotting area on a wide screen, in pixels. Default: that of `PLOT`. */
+  readonly height?: number
 }
 
 /** Lines with few points also have dots. */
@@ -48,7 +52,14 @@ const LINE_PX = FONT_SIZE + 4
  * Values that depend on one parameter or on the time. The lines have their names at their ends, and on
  * a narrow screen above the chart.
  */
-export function lineChart({ x, y, series, periods = [] }: LineChart): ChartSpec {
+export function lineChart({
+  x,
+  y,
+  series,
+  periods = [],
+  height = PLOT.height,
+}: LineChart): ChartSpec {
+  const widePlot = { ...PLOT, height }
   const all = series.flatMap(({ points = [], formula = [], band = [] }) => {
     return [...points, ...formula, ...band.map((at) => ({ x: at.x, y: at.high }))]
   })
@@ -61,9 +72,12 @@ export function lineChart({ x, y, series, periods = [] }: LineChart): ChartSpec 
   })
   const colourOf = ({ colour }: Series, index: number) => colour ?? seriesColour(index)
   const ends = series.map(({ points = [], formula = [] }) => {
-    return yAxis.pixelOf([...formula, ...points].at(-1)?.y ?? 0)
+    return yAxis.pixelOf([...formula, ...points].at(-1)?.y ?? 0, widePlot)
   })
-  const heights = separateLabels(ends, LINE_PX, PLOT.height)
+  const heights = separateLabels(ends, LINE_PX, height)
+  const backToFront = [...series.entries()].sort(
+    ([, a], [, b]) => Number(a.isInFront ?? false) - Number(b.isInFront ?? false),
+  )
   const curves = [
     ...series.flatMap(({ band = [], ...rest }, index): Layer[] => {
       const mark = { type: 'area', clip: true, color: colourOf(rest, index), opacity: 0.16 }
@@ -75,7 +89,7 @@ export function lineChart({ x, y, series, periods = [] }: LineChart): ChartSpec 
       const color = colourOf(rest, index)
       return formula.length === 0 ? [] : [line(formula, { color, strokeDash: [6, 4] })]
     }),
-    ...series.flatMap(({ points = [], ...rest }, index) => {
+    ...backToFront.flatMap(([index, { points = [], ...rest }]) => {
       const color = colourOf(rest, index)
       const hasDots = points.length <= DOTS_MAX
       return points.length === 0 ? [] : [line(points, { color, point: hasDots && { color } })]
@@ -89,9 +103,13 @@ export function lineChart({ x, y, series, periods = [] }: LineChart): ChartSpec 
       return textAt(one.name, places[index] as Point, style)
     }),
   ]
-  const atEnds = heights.map((height) => ({ x: PLOT.width + 8, y: height }))
+  const atEnds = heights.map((end) => ({ x: PLOT.width + 8, y: end }))
   const above = legendPlaces(series, periods.length > 0 ? -14 - LINE_PX : -14)
-  return withNarrowChart(chart(layers(PLOT, atEnds)), layers(NARROW_PLOT, above), NARROW_PLOT)
+  return withNarrowChart(
+    chart(layers(widePlot, atEnds), widePlot),
+    layers(NARROW_PLOT, above),
+    NARROW_PLOT,
+  )
 }
 
 /** Places the names in rows above a narrow chart. The last row is at the height `lastY`. */

@@ -91,6 +91,20 @@ export function narrowChartOf({ usermeta }: ChartSpec): ChartSpec | undefined {
   return (usermeta as { readonly narrow?: ChartSpec } | undefined)?.narrow
 }
 
+/** Charts below each other, by their headings. */
+export function stackedCharts(charts: Readonly<Record<string, ChartSpec>>): ChartSpec {
+  const stack = (drawingOf: (spec: ChartSpec) => ChartSpec): ChartSpec => {
+    const vconcat = Object.entries(charts).map(([text, spec]) => {
+      const { width = PLOT.width, height = PLOT.height, layer = [] } = drawingOf(spec)
+      return { title: { text, fontSize: FONT_SIZE + 1, offset: 8 }, width, height, layer }
+    })
+    const { config = CONFIG } = drawingOf(Object.values(charts)[0] ?? {})
+    return { $schema: SCHEMA, background: COLOURS.paper, vconcat, config }
+  }
+  const narrow = stack((spec) => narrowChartOf(spec) ?? spec)
+  return { ...stack((spec) => spec), usermeta: { narrow } }
+}
+
 /** A text at a position of the plotting area, in pixels. */
 export function textAt(
   text: string,

@@ -4,7 +4,7 @@ import { quantile } from '../statistics.ts'
 import type { ArchitectureRun } from './architecture.ts'
 import { END_MS, LIMIT, type Period, PHASE_NAMES, PHASES, type PhaseName } from './conditions.ts'
 import { MeterHistory } from './meter-history.ts'
-import type { Arrival } from './workload.ts'
+import { type Arrival, HONEST_KEY, HOT_KEY } from './workload.ts'
 import { refusedWithRoom, wronglyRefused } from './wrong-refusals.ts'
 
 /**
@@ -33,6 +33,10 @@ export interface RunMetrics {
    * the limit. Each unused token counts once.
    */
   readonly wronglyRefused: number
+  /** `admittedOverIdeal` of the hot key alone. */
+  readonly hotOverIdeal: number
+  /** The number of checks of `HONEST_KEY` that were refused, or failed. */
+  readonly honestRefused: number
   /** Share of checks that got an error or no answer. */
   readonly failed: number
   /** Latency of answers in virtual milliseconds. 0 is an immediate local decision. */
@@ -79,8 +83,11 @@ export function metricsOf(
         return answer === undefined ? [] : [answer.atMs - (arrivals[index] as Arrival).atMs]
       })
       .sort((a, b) => a - b)
+    const ofKey = (key: string) => indexes.filter((index) => arrivals[index]?.key === key)
     return {
       ...accuracyOf(arrivals, ideal, answers, indexes),
+      hotOverIdeal: accuracyOf(arrivals, ideal, answers, ofKey(HOT_KEY)).admittedOverIdeal,
+      honestRefused: ofKey(HONEST_KEY).filter((at) => answers[at]?.result !== 'allowed').length,
       overshoot: Math.max(0, ...[...meters.values()].map((meter) => meter.overshootIn(period))),
       wronglyRefused: shareOf((index) => wrong.has(index)),
       failed: shareOf((index) => (answers[index]?.result ?? 'failed') === 'failed'),

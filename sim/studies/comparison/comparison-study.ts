@@ -9,10 +9,18 @@ import {
   roundTo,
 } from '../../charts/format-number.ts'
 import { labelledScatter } from '../../charts/labelled-scatter.ts'
-import { lineChart } from '../../charts/line-chart.ts'
-import { type Cell, type Fact, type Figure, type Table, tableOf } from '../../charts/report.ts'
-import { COLOURS } from '../../charts/theme.ts'
+import { type LineChart, lineChart } from '../../charts/line-chart.ts'
+import {
+  type Cell,
+  type Fact,
+  type Figure,
+  type Finding,
+  type Table,
+  tableOf,
+} from '../../charts/report.ts'
+import { COLOURS, stackedCharts } from '../../charts/theme.ts'
 import { boundOfSplit, splitInTwo } from '../../scenarios/splits.ts'
+import { adviceByAim } from '../partition/policy-advice.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { idealDecisions, metricsOf, type RunMetrics, type RunReport } from './accuracy-metrics.ts'
 import type { Architecture, ModelAdmission } from './architecture.ts'
@@ -27,9 +35,9 @@ import {
 import { gossipOnly } from './architectures/gossip.ts'
 import { hierarchical } from './architectures/hierarchical.ts'
 import { centralStoreWithLeases } from './architectures/leases.ts'
-import { weirMajority, weirShare } from './architectures/weir.ts'
+import { weirFair, weirMajority, weirShare } from './architectures/weir.ts'
 import { END_MS, LIMIT, OUTAGE, PHASE_NAMES, SPLIT } from './conditions.ts'
-import { drawArrivals, HOT_KEY, HOT_PER_S } from './workload.ts'
+import { drawArrivals, HONEST_KEY, HONEST_PER_S, HOT_KEY, HOT_PER_S } from './workload.ts'
 
 const ARCHITECTURES: readonly Architecture[] = [
   localFullLimit,
@@ -43,20 +51,22 @@ const ARCHITECTURES: readonly Architecture[] = [
   gossipOnly,
   weirMajority,
   weirShare,
+  weirFair,
 ]
 /** Architectures in the chart of admissions over time. There are not enough colours for all. */
 const PLOTTED: readonly Architecture[] = [
+  weirFair,
   weirMajority,
   weirShare,
   centralStoreOpen,
   centralStoreClosed,
-  centralStoreWithLeases,
   gossipOnly,
 ]
 /** The formulas of the scenarios are for R = B = 100, as in the comparison. */
 const WEIR_POLICIES: ReadonlyMap<Architecture, OnPartition> = new Map([
   [weirMajority, 'majority'],
   [weirShare, 'share'],
+  [weirFair, 'fair'],
 ])
 
 /** The results of one architecture. */
@@ -64,6 +74,8 @@ export interface ComparedRun extends RunReport {
   readonly architecture: Architecture
   /** Tokens of the hot key admitted in each second. In a running total, too few and too many would cancel out. */
   readonly perSecond: readonly Point[]
+  /** Checks of the customer within the limit that were refused, or failed, in each second. */
+  readonly honestRefusedPerSecond: readonly Point[]
 }
 
 /**
@@ -84,13 +96,21 @@ export const comparisonStudy: Study = {
       ({ name }) => name,
       (architecture): ComparedRun => {
         const run = architecture.run({ seed, nodes, arrivals })
-        const perSecond = admissionsPerSecond(run.admissions)
-        return { architecture, perSecond, ...metricsOf(arrivals, ideal, run) }
+        const perSecond = tokensPerSecond(run.admissions, HOT_KEY)
+        const refused = arrivals.filter((_, at) => run.answers[at]?.result !== 'allowed')
+        const honestRefusedPerSecond = tokensPerSecond(refused, HONEST_KEY)
+        return {
+          architecture,
+          perSecond,
+          honestRefusedPerSecond,
+          ...metricsOf(arrivals, ideal, run),
+        }
       },
     )
     return {
       title: 'Weir compared with other architectures',
-      lead: `${formatNumber(arrivals.length)} checks at ${nodes} servers within ${END_MS / 1_000} s. First the most important part fails for a while, and later the servers are split. Without faults Weir is not better than a central store: both need one round trip. When the host of an owner disappears, Weir loses accuracy during the outage, because the owner's share remains reserved until the failure is detected. In the split, the policy majority exceeds the limit, as intended. Architectures that always decide locally are faster.`,
+      lead: `${formatNumber(arrivals.length)} checks at ${nodes} servers within ${END_MS / 1_000} s. First the most important part fails for a while, and later the servers are split. A greedy customer requests ${HOT_PER_S} tokens per second at all servers. A customer within the limit requests ${HONEST_PER_S} at one server, which is on the smaller side. Without faults Weir is not better than a central store: both need one round trip. Architectures that always decide locally are faster. Figures of Weir that name no policy are those of its default, majority.`,
+      findings: findingsOf(runs),
       facts: factsOf(runs),
       figures: [
         limitThroughFaultsFigure(runs),
@@ -104,13 +124,33 @@ export const comparisonStudy: Study = {
 }
 
 /** Each point stands in the middle of its second. */
-function admissionsPerSecond(admissions: readonly ModelAdmission[]): Point[] {
+function tokensPerSecond(checks: readonly ModelAdmission[], countedKey: string): Point[] {
   const seconds = Array.from({ length: END_MS / 1_000 }, () => 0)
-  for (const { atMs, key, cost } of admissions) {
+  for (const { atMs, key, cost } of checks) {
     const second = Math.floor(atMs / 1_000)
-    if (key === HOT_KEY && seconds[second] !== undefined) seconds[second] += cost
+    if (key === countedKey && seconds[second] !== undefined) seconds[second] += cost
   }
   return seconds.map((tokens, second) => ({ x: second + 0.5, y: tokens }))
+}
+
+function findingsOf(runs: readonly ComparedRun[]): Finding[] {
+  const shown = runs.filter(
+    ({ architecture }) => WEIR_POLICIES.has(architecture) || architecture === replicatedStoreLocal,
+  )
+  const costs = runs.flatMap(({ architecture, whole }) => {
+    const policy = WEIR_POLICIES.get(architecture)
+    const { overshoot: aboveLimit, honestRefused } = whole
+    return policy === undefined
+      ? []
+      : [{ policy, aboveLimit, honestRefused, refusedWrongly: honestRefused }]
+  })
+  return [
+    ...shown.map(({ architecture, outage, split, whole }) => ({
+      subject: architecture.name,
+      text: `The greedy customer gets ${formatPercent(outage.hotOverIdeal)} of the limit in the outage, and ${formatPercent(split.hotOverIdeal)} in the split. The customer within the limit loses ${formatNumber(whole.honestRefused)} of ${formatNumber((HONEST_PER_S * END_MS) / 1_000)} requests.`,
+    })),
+    ...adviceByAim(costs),
+  ]
 }
 
 function factsOf(runs: readonly ComparedRun[]): Fact[] {
@@ -181,7 +221,7 @@ function overshootFigure(runs: readonly ComparedRun[], nodes: number): Figure {
 /** The picture of the README. To renew it, copy it from a report to docs/images/limit-through-faults.svg. */
 function limitThroughFaultsFigure(runs: readonly ComparedRun[]): Figure {
   return {
-    ...admittedFigure(runs, [weirMajority, replicatedStoreOpen, replicatedStoreLocal]),
+    ...admittedFigure(runs, [weirFair, replicatedStoreOpen, replicatedStoreLocal]),
     id: 'limit-through-faults',
     title: 'One limit through an outage and a network split',
   }
@@ -191,28 +231,42 @@ function admittedFigure(runs: readonly ComparedRun[], architectures = PLOTTED): 
   const { rate, burst } = LIMIT
   const perMs = rate.count / rate.periodMs
   const seconds = ({ fromMs, toMs }: typeof OUTAGE) => ({ from: fromMs / 1_000, to: toMs / 1_000 })
+  const time: Pick<LineChart, 'x' | 'periods'> = {
+    x: { title: 'time, s', range: [0, END_MS / 1_000] },
+    periods: [
+      { name: 'outage', ...seconds(OUTAGE) },
+      { name: 'split', ...seconds(SPLIT) },
+    ],
+  }
+  const seriesOf = (curve: 'perSecond' | 'honestRefusedPerSecond') =>
+    architectures.map((plotted) => {
+      const run = runs.find(({ architecture }) => architecture === plotted)
+      return { name: plotted.name, points: run?.[curve] ?? [], isInFront: plotted === weirFair }
+    })
+  const limit = {
+    name: `limit: ${perMs * 1_000}/s, burst ${burst}`,
+    formula: [0, END_MS].map((ms) => ({ x: ms / 1_000, y: perMs * 1_000 })),
+    colour: COLOURS.ideal,
+  }
   return {
     id: 'admitted',
-    title: 'Admitted for one busy key',
-    caption: `All servers together. Clients always request ${HOT_PER_S} tokens per second. In the outage the store is down, or Weir's owner of the key, or one server if all are alike.`,
-    spec: lineChart({
-      x: { title: 'time, s' },
-      y: { title: 'admitted in each second' },
-      series: [
-        ...architectures.map((plotted) => {
-          const run = runs.find(({ architecture }) => architecture === plotted)
-          return { name: plotted.name, points: run?.perSecond ?? [] }
-        }),
-        {
-          name: `limit: ${perMs * 1_000}/s, burst ${burst}`,
-          formula: [0, END_MS].map((ms) => ({ x: ms / 1_000, y: perMs * 1_000 })),
-          colour: COLOURS.ideal,
-        },
-      ],
-      periods: [
-        { name: 'outage', ...seconds(OUTAGE) },
-        { name: 'split', ...seconds(SPLIT) },
-      ],
+    title: 'A greedy customer, and one within the limit',
+    caption:
+      "In the outage the store is down, or Weir's owner of both keys, or one server if all are alike. Lines with equal values hide each other.",
+    spec: stackedCharts({
+      [`Greedy: ${HOT_PER_S}/s, at all servers`]: lineChart({
+        ...time,
+        y: { title: 'admitted in each second' },
+        series: [...seriesOf('perSecond'), limit],
+        height: 240,
+      }),
+      [`Within the limit: ${HONEST_PER_S}/s, at one server`]: lineChart({
+        ...time,
+        // The axis would hide a line at 0.
+        y: { title: 'refused in each second', range: [-8, 1.25 * HONEST_PER_S] },
+        series: seriesOf('honestRefusedPerSecond'),
+        height: 130,
+      }),
     }),
   }
 }
@@ -268,6 +322,16 @@ const PHASE_TABLES: readonly {
     caption:
       "All messages on the network, including replies and background traffic. In Weir a check at its key's owner needs no message, and one at another node needs two. Heartbeats and counts are added, and their share falls as the load grows.",
     cell: ({ messagesPerCheck }) => roundTo(messagesPerCheck, 2),
+  },
+  {
+    title: 'What the greedy customer gets in each phase',
+    caption: 'Admitted / ideal.',
+    cell: ({ hotOverIdeal }) => hotOverIdeal.toFixed(2),
+  },
+  {
+    title: 'What the customer within the limit loses in each phase',
+    caption: 'Checks that were refused, or failed.',
+    cell: ({ honestRefused }) => honestRefused,
   },
 ]
 

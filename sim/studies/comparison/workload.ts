@@ -1,6 +1,7 @@
 import { chance } from '../../engine/network/network-path.ts'
 import { randomStream } from '../../engine/seeded-values.ts'
-import { END_MS, FAILING_NODE, OUTAGE } from './conditions.ts'
+import { HONEST_SHARE } from '../honest-customer.ts'
+import { END_MS, FAILING_NODE, LIMIT, OUTAGE } from './conditions.ts'
 
 /** A request for `cost` tokens of `key` at server `node`, in whole milliseconds after the start. */
 export interface Arrival {
@@ -14,6 +15,9 @@ export interface Arrival {
 export const HOT_KEY = 'hot'
 /** Requested tokens of the hot key per second. */
 export const HOT_PER_S = 250
+/** A customer within the limit who keeps to the last server, which is on the smaller side of the split. */
+export const HONEST_KEY = 'honest'
+export const HONEST_PER_S = (HONEST_SHARE * 1_000 * LIMIT.rate.count) / LIMIT.rate.periodMs
 const OTHER_KEYS = 40
 /** The other key of rank k has a demand of this / k. It is below the limit, so no refusal is right. */
 const TOP_PER_S = 80
@@ -54,7 +58,10 @@ export function drawArrivals(seed: number, nodes: number): Arrival[] {
     const cost = chance(LARGE_SHARE, random) ? LARGE_COST : 1
     return { atMs, node, key, cost }
   })
-  return arrivals.sort((a, b) => a.atMs - b.atMs)
+  const honest = Array.from({ length: (HONEST_PER_S * END_MS) / 1_000 }, (): Arrival => {
+    return { atMs: random.nextInt(END_MS), node: nodes - 1, key: HONEST_KEY, cost: 1 }
+  })
+  return [...arrivals, ...honest].sort((a, b) => a.atMs - b.atMs)
 }
 
 interface KeyDemandRate {

@@ -38,7 +38,7 @@ export interface FaultRunOptions {
 export interface Probe {
   readonly key: string
   readonly perS: number
-  readonly arrivesAt: 'all nodes' | 'the smallest side'
+  readonly arrivesAt: 'all nodes' | 'one node of the smallest side'
 }
 
 /** The requests from the beginning of the fault until this many milliseconds later. */
@@ -110,7 +110,7 @@ export function runFault(options: FaultRunOptions): FaultRun {
     const period = { fromMs: 0, untilMs: cluster.splitMs }
     const perCheck = requestsPerProbeCheck(cluster, perS)
     const requests = drawSteady(key, perS / perCheck, period, random)
-    return send(requests, arrivesAt === 'all nodes' ? members : smallest, perCheck)
+    return send(requests, arrivesAt === 'all nodes' ? members : smallest.slice(-1), perCheck)
   })
   const fault: FaultAction | undefined = {
     none: undefined,

@@ -5,7 +5,8 @@ import { formatNumber, formatPercent, roundTo } from '../../charts/format-number
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
 import { isSliding } from '../../checkers/model/meter.ts'
-import { policyAdvice } from '../partition/policy-advice.ts'
+import { HONEST_SHARE } from '../honest-customer.ts'
+import { COMPARED_POLICIES, policyAdvice } from '../partition/policy-advice.ts'
 import { curveOf, mean, rangeText } from '../statistics.ts'
 import { GridRunner, type StudyOptions, type StudyProgress, type StudyReport } from '../study.ts'
 import {
@@ -30,10 +31,7 @@ import {
 import { type UnreachedLimits, unreachedLimitsOf } from './unreached-limits.ts'
 import { type WrongDecisions, wrongDecisionsText } from './wrong-decisions.ts'
 
-const POLICIES: readonly OnPartition[] = ['majority', 'share', 'closed', 'open']
 const NO_SPLIT = 'no split'
-/** The share of its limit that a well-behaved key uses. */
-const PROBE_USE = 0.8
 /** The points of a curve after the first one. */
 const STEPS = 40
 
@@ -57,7 +55,7 @@ export function forecastSplit(
   { seed, seeds = defaultSeeds(cluster), onPartition }: StudyOptions,
   progress: StudyProgress,
 ): StudyReport {
-  const policies = onPartition === undefined ? POLICIES : [onPartition]
+  const policies = onPartition === undefined ? COMPARED_POLICIES : [onPartition]
   const grid = new GridRunner((policies.length + 1) * seeds, progress)
   const measure = (name: Outcome['name']): Outcome => ({
     name,
@@ -74,6 +72,9 @@ export function forecastSplit(
     policy: name as OnPartition,
     aboveLimit: mean(runs.map((run) => aboveLimit(run))),
     refusedWrongly: mean(runs.map((run) => refusedOfAllKeys(run))),
+    honestRefused: mean(
+      runs.map((run) => refusedOfAllKeys(run) - after(run.demand).refusedWrongly),
+    ),
   }))
   const unreached = unreachedLimitsOf(
     cluster,
@@ -102,7 +103,7 @@ export function forecastSplit(
 
 /** The checks of one run: those of the demand, and those of the two keys within their limit. */
 export function checksPerSplit(cluster: OwnCluster): number {
-  const perS = PROBE_USE * allowedPerS(cluster)
+  const perS = HONEST_SHARE * allowedPerS(cluster)
   const ofProbe = (perS * cluster.splitMs) / 1_000 / requestsPerProbeCheck(cluster, perS)
   return checksPerRun(cluster) + 2 * ofProbe
 }
@@ -118,10 +119,10 @@ function runOnce(
   name: Outcome['name'],
   seed: { readonly seed: number; readonly position: number },
 ): Run {
-  const perS = PROBE_USE * allowedPerS(cluster)
+  const perS = HONEST_SHARE * allowedPerS(cluster)
   const probes: Probe[] = [
     { key: 'even', perS, arrivesAt: 'all nodes' },
-    { key: 'one-sided', perS, arrivesAt: 'the smallest side' },
+    { key: 'one-sided', perS, arrivesAt: 'one node of the smallest side' },
   ]
   const fault =
     name === NO_SPLIT
@@ -160,15 +161,15 @@ function ofDemand(outcome: Outcome, measure: keyof WrongDecisions): number[] {
 function lostShare({ runs }: Outcome, probe: 'evenProbe' | 'oneSidedProbe'): number {
   const average = (measure: keyof WrongDecisions) =>
     mean(runs.map((run) => after(run[probe])[measure]))
-  return roundTo(average('refusedWrongly') / (average('requested') || 1), 3)
+  return average('refusedWrongly') / (average('requested') || 1)
 }
 
 function findingOf(outcome: Outcome): Finding {
   const [even, oneSided] = [lostShare(outcome, 'evenProbe'), lostShare(outcome, 'oneSidedProbe')]
   const loses =
     even + oneSided === 0
-      ? 'none of its requests'
-      : `${formatPercent(even)} of its requests, or ${formatPercent(oneSided)} if all arrive at the smallest side`
+      ? 'none of its requests, even if it keeps to one node of the smallest side'
+      : `${formatPercent(even)} of its requests, or ${formatPercent(oneSided)} if it keeps to one node of the smallest side`
   return {
     subject: outcome.name,
     text: `${wrongDecisionsText(demandTotals(outcome))}. A key within its limit loses ${loses}.`,
@@ -252,13 +253,13 @@ function figuresOf(
       id: 'refused-wrongly',
       title: 'Wrong refusals, with two keys within their limit',
       caption:
-        'The sentences and the table count only the demand. This chart adds two keys within their limit: one at all nodes, and one only at the smallest side. Lines with equal values hide each other.',
+        'The sentences and the table count only the demand. This chart adds two keys within their limit: one at all nodes, and one at a single node of the smallest side. Lines with equal values hide each other.',
       spec: overTime('refused wrongly so far, requests', refusedOfAllKeys),
     },
     {
       id: 'within-the-limit',
       title: 'What a key within its limit loses',
-      caption: `The key uses ${formatPercent(PROBE_USE)} of its limit. Behind a load balancer its requests arrive at all nodes (blue). A client that stays with one node may be on the smallest side (grey).`,
+      caption: `The key uses ${formatPercent(HONEST_SHARE)} of its limit. Behind a load balancer its requests arrive at all nodes (blue). A client that stays with one node may be on the smallest side (grey).`,
       spec: barChart(bars, { title: 'refused wrongly, % of its requests' }),
     },
   ]
@@ -283,7 +284,7 @@ function methodOf(cluster: OwnCluster, seeds: number): string[] {
   return [
     `Each policy runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The runs differ in the times of requests, and in the side that has the owner of the busiest key. The network has ${networkText(cluster)}.`,
     'Only requests that arrive during the split count. A request passes above the limit if one exact limiter behind the cluster would refuse it. Wrong refusals are the further requests that an exact limiter would have admitted. So a key that gets its whole limit has no wrong refusals, even if one side refuses everything.',
-    `Two more keys use ${formatPercent(PROBE_USE)} of their limit. The advice adds their wrong refusals to those of the demand.`,
+    `Two more keys use ${formatPercent(HONEST_SHARE)} of their limit. The advice adds their wrong refusals to those of the demand.`,
     ...demandMethod(cluster),
     networkMethod(cluster),
   ]

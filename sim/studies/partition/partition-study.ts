@@ -21,9 +21,10 @@ import {
 } from '../../scenarios/splits.ts'
 import { seedsFrom } from '../forecast/fault-run.ts'
 import { checksPerSplit, forecastSplit } from '../forecast/split-forecast.ts'
+import { HONEST_SHARE } from '../honest-customer.ts'
 import { curveOf, mean, spreadText } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
-import { policyAdvice } from './policy-advice.ts'
+import { COMPARED_POLICIES, policyAdvice } from './policy-advice.ts'
 import {
   combined,
   runSplit,
@@ -34,7 +35,6 @@ import {
   STANDINGS_MS,
 } from './split-run.ts'
 
-const POLICIES: readonly OnPartition[] = ['majority', 'share', 'closed', 'open']
 /** Demand as a multiple of the limit. It overloads every side alone, so it tests the bounds. */
 const OVERLOAD_PER_RATE = 10
 /** Few are enough, because the sides and the time of the split are the same in all runs. */
@@ -72,7 +72,7 @@ export const partitionStudy: Study = {
   supportedOptions: ['seeds', 'onPartition'],
   forecast: { splitMs: SPLIT_MS, checksPerRun: checksPerSplit, run: forecastSplit },
   run({ seed, seeds = SEEDS, nodes = 10, onPartition }, progress) {
-    const policies = onPartition === undefined ? POLICIES : [onPartition]
+    const policies = onPartition === undefined ? COMPARED_POLICIES : [onPartition]
     // With two nodes, one is on each side.
     const majority = Math.min(nodes - 1, Math.floor(nodes / 2) + 1)
     const inTwo = splitInTwo(majority)
@@ -91,7 +91,11 @@ export const partitionStudy: Study = {
       )
     const overloads = splits.flatMap((split) =>
       policies.map((policy): OverloadRun => {
-        const load = { demand: 'even', demandPerRate: OVERLOAD_PER_RATE } as const
+        const load = {
+          demand: 'even',
+          demandPerRate: OVERLOAD_PER_RATE,
+          hasHonestCustomer: true,
+        } as const
         const run = measure(nameOf({ split, policy }), {
           onPartition: policy,
           sides: split.sides,
@@ -114,7 +118,7 @@ export const partitionStudy: Study = {
     })
     return {
       title: `A split of ${SPLIT_MS / 1_000} s in a cluster of ${nodes}`,
-      lead: `One key has a limit of ${R} per second, a burst of ${B}, and ten times as much demand. No policy may exceed its bound. The cost is wrong refusals: a side without the owner may refuse checks although the limit has room for them.`,
+      lead: `One key has a limit of ${R} per second, a burst of ${B}, and ten times as much demand. Another customer uses ${formatPercent(HONEST_SHARE)} of the same limit, and keeps to one node of the side without the owner. No policy may exceed its bound. The cost is wrong refusals: a side without the owner may refuse checks although the limit has room for them.`,
       findings: findingsOf(overloads, allowedLoads),
       facts: factsOf(overloads, allowedLoads),
       figures: [
@@ -149,9 +153,11 @@ function findingsOf(
     each.map(({ ideal, admitted }) => Math.max(0, ideal - admitted))
   const costs = allowedLoads.map(({ policy, even, onOtherSide }, index) => {
     const above = overloads[index]?.run.each.map(({ overshoot }) => overshoot) ?? []
-    const text = `${spreadText(above)} requests pass above the limit. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
+    const honest = overloads[index]?.run.each.map((run) => run.honest) ?? []
+    const lost = honest.map((checks) => checks.refused)
+    const text = `${spreadText(above)} requests pass above the limit. The customer within the limit loses ${spreadText(lost)} of ${formatNumber(honest[0]?.requested ?? 0)}. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
     const refusedWrongly = mean(refused(even)) + mean(refused(onOtherSide))
-    return { policy, aboveLimit: mean(above), refusedWrongly, text }
+    return { policy, aboveLimit: mean(above), refusedWrongly, honestRefused: mean(lost), text }
   })
   return [
     ...costs.map(({ policy, text }) => ({ subject: policy, text })),
@@ -230,7 +236,7 @@ function admittedCurve({ each }: SplitRuns): ReturnType<typeof curveOf> {
 function boundsTable(overloads: readonly OverloadRun[]): Table {
   const title = 'Bounds and measured overshoot'
   const caption =
-    'In tokens. W is the share of the N members on the side of the owner, W_maj on the largest side, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s until a fallback considers a silent peer gone, and T the duration of the split. The hold is 10 s, after which only a side with a majority adds to the overshoot.'
+    'In tokens. W is the share of the N members on the side of the owner, W_maj on the largest side, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s until a fallback considers a silent peer gone, and T the duration of the split. The hold is 10 s, after which only a side with a majority adds to the overshoot. The last column counts the refused checks of the customer within the limit.'
   return tableOf({ title, caption }, overloads, {
     split: ({ split }) => split.name,
     policy: ({ policy }) => policy,
@@ -240,6 +246,7 @@ function boundsTable(overloads: readonly OverloadRun[]): Table {
     'of bound': (one) => formatBoundShare(boundShare(one)),
     admitted: ({ run }) => run.admitted,
     ideal: ({ run }) => run.ideal,
+    'honest refused': ({ run }) => roundTo(mean(run.each.map(({ honest }) => honest.refused)), 1),
   })
 }
 
@@ -295,6 +302,8 @@ function standingsTable(overloads: readonly OverloadRun[]): Table {
 
 function formatStanding(standing: PartitionLimit | undefined): string {
   if (standing?.type === 'closed') return 'nothing'
+  if (standing?.type === 'fair')
+    return `${standing.share.reached}/${standing.share.members} for keys at the limit`
   if (standing?.type !== 'share') return 'the whole limit'
   return `${standing.share.reached}/${standing.share.members} of the limit`
 }

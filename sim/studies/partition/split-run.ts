@@ -14,6 +14,7 @@ import type { TimedResult } from '../comparison/architecture.ts'
 import { MeterHistory } from '../comparison/meter-history.ts'
 import type { Arrival } from '../comparison/workload.ts'
 import { refusedWithRoom, wronglyRefused } from '../comparison/wrong-refusals.ts'
+import { HONEST_SHARE, keyWithSameOwner } from '../honest-customer.ts'
 import { mean } from '../statistics.ts'
 
 /** Milliseconds from the start of the workload. */
@@ -35,6 +36,8 @@ export interface SplitRunOptions {
   readonly demand: 'even' | 'owner side' | 'other side'
   /** Checks per second as a multiple of the limit's rate. */
   readonly demandPerRate: number
+  /** Adds a customer within the limit, who keeps to one node of the last side. */
+  readonly hasHonestCustomer?: boolean
 }
 
 /** The result of one split, in tokens. */
@@ -48,6 +51,8 @@ export interface SplitRun {
   /** Share of a side's checks during the split that were refused although there was room. */
   readonly wrongOnOwnerSide: number
   readonly wrongOnOtherSide: number
+  /** The checks of the customer within the limit, in the whole run. */
+  readonly honest: { readonly requested: number; readonly refused: number }
   /** At each of `STANDINGS_MS`: what the owner and the last node of the list may admit. */
   readonly standings: readonly (readonly PartitionLimit[])[]
 }
@@ -63,28 +68,40 @@ export function runSplit(options: SplitRunOptions): SplitRun {
   const sides = options.sides(members)
   const world = new Simulation({ ...options, rules: [rule] })
   const arrivals: Arrival[] = []
+  const arrivalOf = new Map<number, number>()
   const sinceStart = (ms: number) => ms - START_MS - READY_MS
   world.runUntil(READY_MS)
   world.addObserver({
-    onRequest({ node, requestedMs, request: { cost } }) {
+    onRequest({ id, node, requestedMs, request: { key, cost } }) {
+      if (key !== KEY) return
+      arrivalOf.set(id, arrivals.length)
       const index = world.nodeIds.indexOf(node)
       arrivals.push({ atMs: sinceStart(requestedMs), node: index, key: KEY, cost })
     },
   })
   startFaultsAndLoad(world, experimentOf(options, sides))
+  const honestChecks = options.hasHonestCustomer
+    ? sendHonestChecks(world, rule.name, members.at(-1) as NodeId)
+    : 0
   const standings = STANDINGS_MS.map((ms) => {
     world.runUntil(READY_MS + SPLIT_AT_MS + ms)
     const read = [members[0], members.at(-1)] as [NodeId, NodeId]
     return read.map((id) => standingOf(world, id, options.onPartition))
   })
   world.runUntil(READY_MS + RUN_END_MS + 1_000)
-  const admissions = world.ledger.admittedChecks.map(({ atMs, cost }) => {
-    return { atMs: sinceStart(atMs), key: KEY, cost }
-  })
+  const hotHash = world.keyHashHex(rule.name, KEY)
+  const admissions = world.ledger.admittedChecks
+    .filter(({ key }) => key === hotHash)
+    .map(({ atMs, cost }) => {
+      return { atMs: sinceStart(atMs), key: KEY, cost }
+    })
   const answers: (TimedResult | undefined)[] = arrivals.map(() => undefined)
+  const honest = { requested: honestChecks, refused: honestChecks }
   for (const { id, answer, answeredMs } of world.answers) {
     const result = answer.type === 'answer' && answer.allowed ? 'allowed' : 'refused'
-    answers[id - 1] = { result, atMs: sinceStart(answeredMs) }
+    const index = arrivalOf.get(id)
+    if (index !== undefined) answers[index] = { result, atMs: sinceStart(answeredMs) }
+    else if (result === 'allowed') honest.refused -= 1
   }
   const meters = new Map([[KEY, new MeterHistory(admissions, limit)]])
   const withRoom = refusedWithRoom(arrivals, answers, meters, limit)
@@ -108,12 +125,24 @@ export function runSplit(options: SplitRunOptions): SplitRun {
     }),
     wrongOnOwnerSide: wrongShareOn(true),
     wrongOnOtherSide: wrongShareOn(false),
+    honest,
     standings,
   }
 }
 
+/** Schedules the checks for the whole run, and returns their number. */
+function sendHonestChecks(world: Simulation, rule: string, node: NodeId): number {
+  const request = { rule, key: keyWithSameOwner(world, rule, KEY), cost: 1 }
+  const count = (HONEST_SHARE * R * RUN_END_MS) / 1_000
+  for (let sent = 0; sent < count; sent++) {
+    const atMs = START_MS + READY_MS + (RUN_END_MS * sent) / count
+    world.scheduleAt(atMs, () => world.sendRequest(node, request))
+  }
+  return count
+}
+
 /** Several seeds of a split as one result: the highest overshoot, and the mean of the other numbers. */
-export interface SplitRuns extends Omit<SplitRun, 'cumulative'> {
+export interface SplitRuns extends Omit<SplitRun, 'cumulative' | 'honest'> {
   readonly each: readonly SplitRun[]
 }
 

@@ -10,6 +10,7 @@ import {
   DARK_COLOURS,
   narrowChartOf,
   SERIES_COLOURS,
+  stackedCharts,
 } from '../../../sim/charts/theme.ts'
 import { renderChart } from '../../../sim/report/write-report.ts'
 import { sampleFigures } from './chart-samples.ts'
@@ -46,6 +47,16 @@ test.each(['admissions', 'bytes', 'bounds'])('%s fits a phone without shrinking'
   const [, width] = /width="(\d+)"/.exec(await renderChart(narrow ?? {})) ?? []
   // The page has a margin of 16 pixels on each side.
   expect(Number(width)).toBeLessThanOrEqual(390 - 32)
+})
+
+test('stacked charts have their headings, also on a phone', async () => {
+  const one = sampleFigures[0]?.spec ?? {}
+  const spec = stackedCharts({ upper: one, lower: one })
+  validate(spec)
+  expect(validate.errors).toBeNull()
+  const narrow = await renderChart(narrowChartOf(spec) ?? {})
+  for (const svg of [await renderChart(spec), narrow]) expect(svg).toMatch(/>upper<.*>lower</)
+  expect(Number(/width="(\d+)"/.exec(narrow)?.[1])).toBeLessThanOrEqual(390 - 32)
 })
 
 test('names with special characters are shown unchanged', async () => {

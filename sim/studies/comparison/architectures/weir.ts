@@ -3,6 +3,7 @@ import type { OnPartition } from '../../../../src/core/limiter/policy.ts'
 import { READY_MS } from '../../../engine/experiment.ts'
 import type { Fault } from '../../../engine/faults/fault.ts'
 import { Simulation, START_MS } from '../../../engine/simulation.ts'
+import { keyWithSameOwner } from '../../honest-customer.ts'
 import { sentTraffic } from '../../sent-traffic.ts'
 import type {
   Architecture,
@@ -22,7 +23,7 @@ import {
   SPLIT,
   sideOf,
 } from '../conditions.ts'
-import { HOT_KEY } from '../workload.ts'
+import { HONEST_KEY, HOT_KEY } from '../workload.ts'
 import { countByPhase } from './count-by-phase.ts'
 
 /**
@@ -31,7 +32,7 @@ import { countByPhase } from './count-by-phase.ts'
  * may admit while members are unreachable.
  *
  * All servers are alike, so the hot key's owner takes the position of `FAILING_NODE`. The outage
- * therefore affects the most important member.
+ * therefore affects the most important member. It also owns the key of the customer within the limit.
  */
 export const weirMajority: Architecture = {
   name: 'weir, majority',
@@ -46,6 +47,13 @@ export const weirShare: Architecture = {
   description: 'owners decide, gossip replicates; sides of a split keep their shares',
   splitBehaviour: 'each side applies its share of the limit until the split ends',
   run: (input) => runWeir(input, 'share'),
+}
+
+export const weirFair: Architecture = {
+  name: 'weir, fair',
+  description: 'owners decide, gossip replicates; only keys at their limit get shares',
+  splitBehaviour: 'each side applies the whole limit, but its share to a key that has run into it',
+  run: (input) => runWeir(input, 'fair'),
 }
 
 const RULE_NAME = 'compared'
@@ -63,10 +71,16 @@ function runWeir(
   world.runUntil(READY_MS)
   const servers = withOwnerAsFailingNode(world.nodeIds, world.ownerOf(RULE_NAME, HOT_KEY))
   world.scheduleFaults(faultsOf(servers), READY_MS)
+  const honestKey = keyWithSameOwner(world, RULE_NAME, HOT_KEY)
+  const sentKey = (key: string) => (key === HONEST_KEY ? honestKey : key)
   const arrivalOf = new Map<number, number>()
   arrivals.forEach(({ atMs, node, key, cost }, index) => {
     world.scheduleAt(START_MS + READY_MS + atMs, () => {
-      const id = world.sendRequest(servers[node] as NodeId, { rule: RULE_NAME, key, cost })
+      const id = world.sendRequest(servers[node] as NodeId, {
+        rule: RULE_NAME,
+        key: sentKey(key),
+        cost,
+      })
       if (id !== undefined) arrivalOf.set(id, index)
     })
   })
@@ -83,7 +97,7 @@ function runWeir(
     if (answer.type === 'answer') result = answer.allowed ? 'allowed' : 'refused'
     answers[index] = { result, atMs: answeredMs - START_MS - READY_MS }
   }
-  return { answers, admissions: admissionsOf(world, arrivals), messages }
+  return { answers, admissions: admissionsOf(world, arrivals, sentKey), messages }
 }
 
 /** The members in the order of servers, with the owner in the position of the failing node. */
@@ -106,9 +120,13 @@ function faultsOf(servers: readonly NodeId[]): Fault[] {
 }
 
 /** The ledger identifies keys by their hashes. */
-function admissionsOf(world: Simulation, arrivals: ComparisonInput['arrivals']): ModelAdmission[] {
+function admissionsOf(
+  world: Simulation,
+  arrivals: ComparisonInput['arrivals'],
+  sentKey: (key: string) => string,
+): ModelAdmission[] {
   const keys = new Set(arrivals.map(({ key }) => key))
-  const names = new Map([...keys].map((key) => [world.keyHashHex(RULE_NAME, key), key]))
+  const names = new Map([...keys].map((key) => [world.keyHashHex(RULE_NAME, sentKey(key)), key]))
   return world.ledger.admittedChecks.map(({ atMs, key, cost }) => {
     return { atMs: atMs - START_MS - READY_MS, key: names.get(key) ?? key, cost }
   })

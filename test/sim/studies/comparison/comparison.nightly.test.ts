@@ -16,7 +16,11 @@ import {
 import { gossipOnly } from '../../../../sim/studies/comparison/architectures/gossip.ts'
 import { hierarchical } from '../../../../sim/studies/comparison/architectures/hierarchical.ts'
 import { centralStoreWithLeases } from '../../../../sim/studies/comparison/architectures/leases.ts'
-import { weirMajority, weirShare } from '../../../../sim/studies/comparison/architectures/weir.ts'
+import {
+  weirFair,
+  weirMajority,
+  weirShare,
+} from '../../../../sim/studies/comparison/architectures/weir.ts'
 import { type Arrival, drawArrivals } from '../../../../sim/studies/comparison/workload.ts'
 
 const N = 5
@@ -112,6 +116,15 @@ describe('Weir', () => {
       expect(outage.failed).toBe(0)
       expect(outage.overshoot).toBeLessThanOrEqual(B)
     }
+  })
+
+  test('refuses the customer within the limit under shares, but never under fair', () => {
+    const fair = compare(weirFair)
+    expect(majority.split.honestRefused).toBeGreaterThan(500)
+    expect(fair.whole.honestRefused).toBe(0)
+    expect(fair.outage.hotOverIdeal).toBeCloseTo(1, 1)
+    expect(fair.split.hotOverIdeal).toBeLessThan(majority.split.hotOverIdeal)
+    expect(fair.healed.hotOverIdeal).toBeGreaterThan(0.98)
   })
 
   test('admits in a split what its policy allows', () => {
