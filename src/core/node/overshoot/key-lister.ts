@@ -16,9 +16,10 @@ import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts
 const RELIST_AFTER_MS = 60_000
 /**
  * A key that a bucket has refused stays near for this long after its wait. Otherwise other nodes would
- * admit its next checks, and their debt would make the next `Retry-After` too short.
+ * admit its next checks, and their debt would make the next `Retry-After` too short. The header
+ * rounds the wait up to a whole second. Each further second costs forwards.
  */
-const NEAR_AFTER_WAIT_MS = 5_000
+const NEAR_AFTER_WAIT_MS = 2_000
 /** For more keys between two ticks, a scan takes the place of their reviews. */
 const DUE_KEYS_MAX = 1_024
 
