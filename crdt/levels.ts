@@ -5,8 +5,8 @@
  *
  * Levels and folds are in units of the limit. The fold is computed from the counts of the sending
  * node. A receiver with further counts adds the difference of its own fold. The age is the number
- * of milliseconds since the window opened, for limits whose windows open with their first use, and
- * 0 otherwise.
+ * of milliseconds since the window opened, for limits whose windows open with their first use. For a
+ * bucket under `on_partition: fair`, the field has the time of the level. Otherwise it is 0.
  */
 export interface LevelsBlock {
   readonly rule: string

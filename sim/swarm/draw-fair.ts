@@ -19,6 +19,11 @@ const CUSTOMERS = 8
 const PERIODS_MS: readonly number[] = [1_000, 2_000, 3_000, 6_000, 20_000]
 /** The parts of their rates that customers use. */
 const USES: readonly number[] = [0.5, 0.8, 0.8, 0.95, 0.99]
+const QUOTA: LimitPolicy = {
+  rate: { count: 300, periodMs: 20_000 },
+  burst: 300,
+  algorithm: { type: 'fixed-window', opens: 'aligned' },
+}
 const FAULTS_MS_MAX = 24_000
 
 /** A quarter of all seeds have the policy in each rule that permits it. */
@@ -43,7 +48,20 @@ export function drawHonestExperiment(seed: number, nodes: number, safetyMsMax: n
   }).flat()
   const draw = pick([drawFaults, drawFaults, drawSingleFault, drawSplit, drawOutage], random)
   const network = { delay: { minMs: 0.2, maxMs: pick([1, 2, 4, 8], random) } }
-  return { ...context, network, workload, faults: draw(context, workload, random) }
+  const experiment = { ...context, network, workload, faults: draw(context, workload, random) }
+  return chanceOneIn(3, random) ? withPlans(experiment) : experiment
+}
+
+/** Each customer has limits of its own, as in a tier: the same rate, and a quota. */
+function withPlans(experiment: Experiment): Experiment {
+  const rule = experiment.rules[0] as Rule
+  const limits = [...rule.limits, QUOTA]
+  const keys = new Set(experiment.workload.map((flow) => flow.keys.name))
+  return {
+    ...experiment,
+    rules: [{ ...rule, individualLimits: [limits] }],
+    limitChanges: [...keys].map((key) => ({ atMs: 0, rule: rule.name, key, limits })),
+  }
 }
 
 /** A steady customer looks like one at its limit. Every second one also takes most of its burst, once. */

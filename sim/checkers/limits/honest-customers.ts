@@ -26,6 +26,7 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
       if (rules.length === 0) return {}
       const uses = new Map<string, Use[]>()
       const ended = new Set<string>()
+      const firstLimits = new Map<string, readonly LimitPolicy[]>()
       const onEntry = ({ key, atMs, cost, action = 'check', lease }: Admission) => {
         if (action === 'refund' || lease?.type === 'spent' || ended.has(key)) return
         if (action !== 'check' && action !== 'penalise') ended.add(key)
@@ -35,17 +36,21 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
         onAdmission: onEntry,
         onLeaseIssued: onEntry,
         onAdjustment: onEntry,
-        onClaim: onEntry,
+        onRequest({ request }) {
+          const limits = request.limits ?? rules.find(({ name }) => name === request.rule)?.limits
+          const key = world.keyHashHex(request.rule, request.key)
+          if (limits && limits !== getOrCreate(firstLimits, key, () => limits)) ended.add(key)
+        },
         onAnswer({ node, request, answer, action = 'check', requestedMs, answeredMs }) {
           const rule = rules.find(({ name }) => name === request.rule)
           if (rule === undefined || answer.type !== 'answer' || action !== 'check') return
           const key = world.keyHashHex(rule.name, request.key)
+          const { limits = rule.limits } = request
           const changedMs = Math.max(
             timeline.differedUntilMs(rule.name),
             timeline.loweredUntilMs(rule.name),
           )
-          const isOther =
-            changedMs > 0 || request.limits !== undefined || request.maxWaitMs !== undefined
+          const isOther = changedMs > 0 || request.maxWaitMs !== undefined
           if (isOther || timeline.hasInflatedCounts || timeline.rulesDiffer) ended.add(key)
           if (!judges(!ended.has(key)) || answer.allowed) return
           // The ledger may get further admissions of the same turn.
@@ -55,7 +60,7 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
             const span = { fromMs: requestedMs, errorMs: errorMsOf(experiment) }
             const used = (uses.get(key) ?? []).sort((a, b) => a.atMs - b.atMs)
             const left = Math.min(
-              ...rule.limits.map((limit) => limit.burst - mostUsed(limit, used, span)),
+              ...limits.map((limit) => limit.burst - mostUsed(limit, used, span)),
             )
             if (left < request.cost) return
             report(

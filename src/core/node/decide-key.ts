@@ -39,7 +39,7 @@ export function decideKey(
     const refusal = node.heardRefusals.refusalOf(state, key, nowMs)
     if (refusal !== undefined && !node.replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
     const forMs = check.atLimitForMs ?? node.heardRefusals.atLimitForMs(state, key, nowMs)
-    if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, nowMs)
+    if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, share.limit, nowMs)
   } else if (action === 'reset' || action === 'refund') node.heardRefusals.remove(keyId(key))
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)

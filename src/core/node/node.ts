@@ -511,7 +511,7 @@ export class Node {
       // A refusal is not cached: a check with another priority or waiting time may be allowed.
       this.modifiers.repeatLastSlot(key, nowMs)
     } else if (!this.allotments.isForRegion(state, check)) {
-      this.#remoteDecisions.addRefusal(check, decision, askedMs, nowMs)
+      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs)
     }
   }
 

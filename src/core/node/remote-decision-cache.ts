@@ -76,19 +76,19 @@ export class RemoteDecisionCache {
   }
 
   /**
-   * Caches the refusal of a check that was requested at `askedMs`. Its times count from then and
+   * Caches the decision of a check from `askedMs` if it is a refusal. Its times count from then and
    * not from `nowMs`: the decision was made in between, so counting from `nowMs` would make the
    * refusal last too long.
    */
-  addRefusal(check: RemoteCheck, refusal: Decision, askedMs: number, nowMs: number): void {
+  onReply(check: RemoteCheck, decision: Decision, askedMs: number, nowMs: number): void {
     const { state, key, cost } = check
-    if (refusal.type !== 'refused' && !state.isFair) return
+    if (decision.type !== 'refused' && !state.isFair) return
     if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
     const percent = this.#modifiers.percentOf(state)
-    if (state.isFair && percent === 100) this.heard.onReply(state, key, cost, refusal, askedMs)
-    if (refusal.type !== 'refused' || refusal.reason !== 'over_limit') return
-    if (isOnlyAllotted(refusal, cost)) return
-    const { limit, remaining, retryAfterMs, resetMs } = refusal
+    if (state.isFair && percent === 100) this.heard.onReply(state, key, cost, decision, askedMs)
+    if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
+    if (isOnlyAllotted(decision, cost)) return
+    const { limit, remaining, retryAfterMs, resetMs } = decision
     const refusedUntilMs = askedMs + retryAfterMs
     const cached = { limit, remaining, refusedUntilMs, fullAtMs: askedMs + resetMs, percent }
     this.#refusals.set(state.rule.name, key.hi, key.lo, cost, cached, nowMs)

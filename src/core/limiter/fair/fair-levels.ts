@@ -15,6 +15,15 @@ import { ACTING, ESTIMATED } from '../store/key-table.ts'
  * `on_partition: fair` assumes the lowest one, unless the key is among the `RefusedKeys`.
  */
 
+export function isFairBucket({ refusedKeys, limits }: KeyStore, index: number): boolean {
+  return refusedKeys !== undefined && (limits[index] as Limit).drainPerMs > 0
+}
+
+/** Whether the rule has `on_partition: fair`, and the key has no recent refusal. */
+export function isWithinLimits({ refusedKeys }: KeyStore, row: number, nowMs: number): boolean {
+  return refusedKeys !== undefined && !refusedKeys.has(row, nowMs)
+}
+
 /** The lowest level of a bucket that its counts allow, in units. */
 export function lowestLevel(store: KeyStore, row: number, index: number, nowMs: number): number {
   const limit = store.limits[index] as Limit

@@ -1,4 +1,4 @@
-import type { Decision } from '../decision.ts'
+import type { Refused } from '../decision.ts'
 import type { Limit } from '../limit.ts'
 import { reserve } from '../store/key-table.ts'
 
@@ -9,15 +9,27 @@ import { reserve } from '../store/key-table.ts'
 export const UNNOTICED_MS = 3_000
 /** A small bucket is empty between two checks of a flood, so that is no sign of recovery yet. */
 const RECOVERY_MS_MIN = 1_000
-/** A flood would get the whole of each new window. So a short window must pass once without a refusal. */
+/** A longer window is a quota. */
 const SHORT_WINDOW_MS = 60_000
 
-/** When a key has recovered from a refusal at `atMs`: the limit that has refused it has had time to refill. */
-export function recoveryMsOf(limits: readonly Limit[], refusal: Decision, atMs: number): number {
+/**
+ * When a key has recovered from a refusal at `atMs`. Undefined if the key has not run into its limit.
+ *
+ * - A bucket must have had time to refill.
+ * - A flood would get the whole of each new window. So a short fixed window must also pass once without a refusal.
+ * - A quota refuses by itself while it is used up. What it has left or gets back stays whole.
+ */
+export function recoveryMsOf(
+  limits: readonly Limit[],
+  refusal: Refused,
+  atMs: number,
+): number | undefined {
+  if (refusal.reason === 'overloaded') return undefined
   const { policy, drainPerMs, algorithm } = limits[refusal.limit] as Limit
   const { periodMs } = policy.rate
-  const renewsAtOnce = drainPerMs === 0 && !algorithm.derivesLevelFromCounts
-  const nextWindowMs = renewsAtOnce && periodMs <= SHORT_WINDOW_MS ? periodMs : 0
+  if (drainPerMs === 0 && periodMs > SHORT_WINDOW_MS)
+    return refusal.reason === 'over_limit' ? atMs + RECOVERY_MS_MIN : undefined
+  const nextWindowMs = drainPerMs === 0 && !algorithm.derivesLevelFromCounts ? periodMs : 0
   return atMs + Math.max(RECOVERY_MS_MIN, refusal.resetMs + nextWindowMs)
 }
 

@@ -1,5 +1,6 @@
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
+import { isWithinLimits } from '../fair/fair-levels.ts'
 import { type KeyHash, keyId } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -61,7 +62,7 @@ export class IdleTime {
   record(store: KeyStore, row: number, index: number, nowMs: number): void {
     const limit = store.limits[index] as Limit
     // Under `on_partition: fair`, the bucket counts as empty while another node has decided the key.
-    if (store.refusedKeys?.has(row, nowMs) === false && store.table.hasFlag(row, ESTIMATED))
+    if (isWithinLimits(store, row, nowMs) && store.table.hasFlag(row, ESTIMATED))
       this.#addPause(UNKNOWN_MS_MAX * limit.drainPerMs, store.bucketTimeMs(row, index))
     if (store.level(row, index, nowMs) > 0) return
     const [level, levelMs] = [store.bucketLevel(row, index), store.bucketTimeMs(row, index)]

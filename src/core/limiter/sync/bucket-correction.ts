@@ -2,7 +2,13 @@ import { countedLevel } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/limit-change.ts'
 import { hasDebts, type TableRow } from '../changes/use-elsewhere.ts'
-import { estimateBucket, lowestLevel, recountWindow } from '../fair/fair-levels.ts'
+import {
+  estimateBucket,
+  isFairBucket,
+  isWithinLimits,
+  lowestLevel,
+  recountWindow,
+} from '../fair/fair-levels.ts'
 import type { Limit } from '../limit.ts'
 import { levelAfterReturn } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -55,7 +61,7 @@ export function applyRemoteAdmissions(
   before: LevelsBeforeMerge,
   nowMs: number,
 ): void {
-  const { tokenUnits, debtUnitsMax, drainPerMs, algorithm } = store.limits[limit] as Limit
+  const { tokenUnits, debtUnitsMax, algorithm } = store.limits[limit] as Limit
   const weight = store.partitionMultiplier(key)
   store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
   const folded = store.replicatedLevel(key, limit, nowMs)
@@ -63,10 +69,9 @@ export function applyRemoteAdmissions(
   const byTokens = before.level + weight * tokens * tokenUnits
   const raised = Math.ceil(Math.min(byTokens, Math.max(byFold, folded)))
   const highest = Math.min(raised, Math.max(before.level, debtUnitsMax))
-  const { refusedKeys } = store
-  if (refusedKeys !== undefined && drainPerMs > 0)
+  if (isFairBucket(store, limit))
     estimateBucket(store, key, limit, { known: before.level, highest }, nowMs)
-  else if (algorithm.opensOnFirstHit && refusedKeys?.has(key, nowMs) === false)
+  else if (algorithm.opensOnFirstHit && isWithinLimits(store, key, nowMs))
     recountWindow(store, key, limit, before, tokens, nowMs)
   else store.setLevel(key, limit, highest, nowMs)
 }
@@ -130,7 +135,7 @@ export function applyRemoteCredits(
   const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(key, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
   store.loweredLevels?.add(key, index, store.limits, -units / limit.tokenUnits, nowMs)
-  const isLowest = limit.drainPerMs > 0 && store.refusedKeys?.has(key, nowMs) === false
+  const isLowest = limit.drainPerMs > 0 && isWithinLimits(store, key, nowMs)
   const counted = isLowest
     ? lowestLevel(store, key, index, nowMs)
     : countedLevel(limit, store, key, index, nowMs)

@@ -3,7 +3,7 @@ import { LEVEL_FIELDS, type LevelsBlock } from '../../../../crdt/levels.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
-import { lowestLevel } from '../fair/fair-levels.ts'
+import { isFairBucket, lowestLevel } from '../fair/fair-levels.ts'
 import { type Limit, policiesOf } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
@@ -68,13 +68,15 @@ export class LevelsWriter {
     entries.push(store.table.hi(key), store.table.lo(key))
     for (let limit = 0; limit < store.limits.length; limit++) {
       const level = Math.ceil(
-        hasOvershoot
+        hasOvershoot || isFairBucket(store, limit)
           ? levelWithoutShare(store, key, limit, this.#nowMs)
           : store.level(key, limit, this.#nowMs),
       )
       const folded = countedUnits(store, key, limit, this.#nowMs)
-      const ageMs = windowAgeMs(store, key, limit, this.#nowMs)
-      entries.push(Math.min(level, LEVEL_MAX), Math.min(folded, LEVEL_MAX), ageMs)
+      const timeMs = isFairBucket(store, limit)
+        ? Math.ceil(this.#nowMs)
+        : windowAgeMs(store, key, limit, this.#nowMs)
+      entries.push(Math.min(level, LEVEL_MAX), Math.min(folded, LEVEL_MAX), timeMs)
     }
     this.#numbersWritten += size
   }
@@ -190,10 +192,12 @@ function applyKeyLevels(
   for (let limit = 0; limit < store.limits.length; limit++) {
     const level = received[at + 3 * limit] as number
     const receivedFold = received[at + 3 * limit + 1] as number
-    const ageMs = received[at + 3 * limit + 2] as number
+    const timeMs = received[at + 3 * limit + 2] as number
     const definition = store.limits[limit] as Limit
-    if (store.refusedKeys !== undefined && definition.drainPerMs > 0) {
-      takeHigherLevel(store, key, limit, level, nowMs)
+    if (isFairBucket(store, limit)) {
+      // A sender with another policy names no time.
+      const drained = definition.drainPerMs * Math.max(0, nowMs - (timeMs || nowMs))
+      takeHigherLevel(store, key, limit, level - drained, nowMs)
       continue
     }
     const fold = countedUnits(store, key, limit, nowMs) + definition.drainPerMs * transitMs
@@ -204,7 +208,7 @@ function applyKeyLevels(
     store.setLevel(key, limit, Math.min(levelMax, level + unknownToSender), nowMs)
     if (!definition.algorithm.opensOnFirstHit) continue
     const inUse = Math.floor(store.bucketLevel(key, limit))
-    const times = { openedMs: nowMs - ageMs, usedMs: nowMs }
+    const times = { openedMs: nowMs - timeMs, usedMs: nowMs }
     setWindow(definition, store, key, limit, inUse, times)
   }
   store.table.setFlag(key, ACTING)

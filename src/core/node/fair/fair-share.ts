@@ -5,11 +5,11 @@ import type {
 } from '../../../../cluster/partition/partition-policy.ts'
 import { type PartitionLimit, UNPARTITIONED } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
-import { raiseEstimates } from '../../limiter/fair/fair-levels.ts'
+import { isWithinLimits, raiseEstimates } from '../../limiter/fair/fair-levels.ts'
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
-import { NO_ROW } from '../../limiter/store/key-table.ts'
+import { ACTING, ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 
 /**
@@ -28,17 +28,23 @@ export function fairLimit(
   return isRefused ? { type: 'share', share } : UNPARTITIONED
 }
 
-/** Another node has refused the key. That counts unless this node has just seen the key at its limit itself. */
+/**
+ * Another node has refused the key. This node knows better if it has just seen the key at its limit itself, or
+ * has its exact level in a healthy cluster: the key may have been reset since.
+ */
 export function adoptRefusal(
   state: RuleState,
   key: KeyHash,
   recoveryMs: number,
+  ofSide: SideLimit,
   nowMs: number,
 ): void {
   const store = state.claim(key, nowMs)
   const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
-  if (row === NO_ROW || store.refusedKeys?.has(row, nowMs - UNNOTICED_MS) !== false) return
-  store.refusedKeys.set(row, recoveryMs)
+  if (row === NO_ROW || !isWithinLimits(store, row, nowMs - UNNOTICED_MS)) return
+  const isExact = store.table.hasFlag(row, ACTING) && !store.table.hasFlag(row, ESTIMATED)
+  if (isExact && ofSide.type === 'unpartitioned') return
+  store.refusedKeys?.set(row, recoveryMs)
   raiseEstimates(store, row, nowMs)
 }
 
@@ -58,7 +64,8 @@ export function recordDecision(
   if (store === undefined || refusedKeys === undefined) return
   const row = store.table.find(key.hi, key.lo)
   if (isRefusal) {
-    refusedKeys.set(row, recoveryMsOf(store.limits, decision, nowMs) + (isSplit ? 0 : UNNOTICED_MS))
+    const recoveryMs = recoveryMsOf(store.limits, decision, nowMs)
+    if (recoveryMs !== undefined) refusedKeys.set(row, recoveryMs + (isSplit ? 0 : UNNOTICED_MS))
     return
   }
   if (!refusedKeys.has(row, nowMs)) return

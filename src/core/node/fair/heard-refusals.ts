@@ -37,13 +37,14 @@ export class HeardRefusals {
       return
     }
     const { reason, retryAfterMs, limit } = decision
-    if (reason === 'overloaded') return
+    const recoveryMs = recoveryMsOf(state.store.limits, decision, askedMs)
+    if (recoveryMs === undefined) return
     const isUsedUp = reason === 'over_limit' && cost <= 1 && retryAfterMs >= USED_UP_MS_MIN
     this.#add(keyId(key), {
       limitsId: state.limitsId,
       limit,
       untilMs: isUsedUp ? askedMs + retryAfterMs : 0,
-      recoveryMs: recoveryMsOf(state.store.limits, decision, askedMs) + UNNOTICED_MS,
+      recoveryMs: recoveryMs + UNNOTICED_MS,
     })
   }
 

@@ -2,6 +2,7 @@ import type { Action } from '../../../../cluster/message.ts'
 import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { decideFromNowOn } from '../../limiter/changes/limit-change.ts'
+import { isWithinLimits } from '../../limiter/fair/fair-levels.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { IdleTimes, type KeyIdleTimes } from '../../limiter/overshoot/idle-times.ts'
 import { bookLateAdmission } from '../../limiter/overshoot/late-admission.ts'
@@ -107,7 +108,7 @@ export class OvershootOwner {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
     if (row === NO_ROW) return undefined
     decideFromNowOn(store, row, nowMs)
-    if (store.refusedKeys?.has(row, nowMs) === false) store.clearPartitionMultiplier(row, nowMs)
+    if (isWithinLimits(store, row, nowMs)) store.clearPartitionMultiplier(row, nowMs)
     store.overshoot = overshootAmong(
       overshootLimits,
       otherNodes(this.#dependencies.replica.membership),

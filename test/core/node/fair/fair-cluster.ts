@@ -49,7 +49,7 @@ export class FairCluster {
       const nextMs = world.nowMs + 1_000 / perSecond
       if (nextMs < untilMs) world.scheduleAt(nextMs, () => send(turn + 1))
     }
-    send(0)
+    world.scheduleAt(world.nowMs, () => send(0))
   }
 
   ask(node: NodeId | undefined, key: string, cost = 1, action?: 'reset'): Answer {

@@ -49,7 +49,7 @@ test.for(['nearly used up', 'reset'])(
     cluster.run(5_000)
     cluster.cutOff(few)
     cluster.load('key', 1, few, 9_500)
-    expect(cluster.admittedIn(12_000)).toBeGreaterThanOrEqual(9)
+    expect(cluster.admittedIn(12_000)).toBe(10)
     expect(cluster.refusals).toBe(0)
   },
 )

@@ -112,7 +112,7 @@ test.for([
 )
 
 test('a reset ends the share of a key', () => {
-  const { cluster, few, many, key } = fiveNodes([fixedWindow(100, DAY_MS)])
+  const { cluster, few, many, key } = fiveNodes([bucket(100, DAY_MS)])
   cluster.ask(few[0], key, 100)
   for (const node of cluster.nodes) expect(cluster.ask(node, key).allowed).toBe(false)
   cluster.ask(many[0], key, 0, 'reset')
@@ -133,4 +133,32 @@ test('an idle key keeps its exact level through several owners that leave', () =
     cluster.run(1_000)
   }
   expect(cluster.ask(cluster.world.listeningNodes[0], key, 0).remaining).toBe(5)
+})
+
+test('a level drains while its next owner is paused', () => {
+  const cluster = new FairCluster(2, [bucket(100)])
+  const [first, second] = cluster.nodes as [NodeId, NodeId]
+  const key = cluster.keyAt([first])
+  cluster.ask(first, key, 95)
+  cluster.inject({ type: 'pause', node: second, forMs: 1_200 })
+  cluster.inject({ type: 'leave', node: first, drainMs: 0 })
+  cluster.run(1_250)
+  expect(cluster.ask(second, key, 100).allowed).toBe(true)
+})
+
+test('a quota stays whole after a check that was too expensive', () => {
+  const { cluster, few, many, key } = fiveNodes([fixedWindow(100, DAY_MS)])
+  cluster.ask(few[0], key, 40)
+  expect(cluster.ask(few[0], key, 70).allowed).toBe(false)
+  cluster.cutOff(few)
+  cluster.run(6_000)
+  for (const [node] of [few, many]) expect(cluster.ask(node, key).remaining).toBe(59)
+})
+
+test('a key that has run into its rate can still use all of its quota', () => {
+  const { cluster, few, key } = fiveNodes([bucket(10), fixedWindow(60, DAY_MS)])
+  cluster.cutOff(few)
+  cluster.run(6_000)
+  cluster.load(key, 20, few)
+  expect(cluster.admittedIn(20_000)).toBe(60)
 })
