@@ -32,6 +32,8 @@ export const FEATURES = [
   'regions',
   'per region',
   'quotas',
+  /** `on_partition: fair`, while members are unreachable. */
+  'fair',
 ] as const
 export type Feature = (typeof FEATURES)[number]
 
@@ -113,6 +115,8 @@ export class FeatureMeetings {
     if (answer.decidedBy === 'local' && this.#rules.get(request.rule)?.local) add('local mode')
     if (answer.decidedBy === 'region' && this.#rules.get(request.rule)?.regions === 'lease')
       add('regions')
+    const isFair = this.#rules.get(request.rule)?.onPartition === 'fair'
+    if (isFair && answer.consistency === 'partitioned') add('fair')
     if (request.limits === undefined) return
     add(this.#world.individualLimits.hasOwn(request) ? 'limits of keys' : 'rollout')
   }

@@ -35,6 +35,7 @@ const FEATURES: Readonly<Record<SimulatedFeature, Feature | undefined>> = {
   regions: 'regions',
   'per region': 'per_region',
   quotas: 'envoy_quotas',
+  fair: 'fair',
 }
 
 /** Short experiments on few nodes. */

@@ -93,6 +93,7 @@ export const RULES_FILE: Meanings = {
   'on_partition: share': 'on_partition',
   'on_partition: open': 'on_partition',
   'on_partition: closed': 'on_partition',
+  'on_partition: fair': 'fair',
   'partition_weights: nodes': 'on_partition',
   'partition_weights: demand': 'on_partition',
   leases: 'leases',

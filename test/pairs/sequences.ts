@@ -1,11 +1,22 @@
 import { Coverage } from '../model/features.ts'
 import { mixedRandom, playModel } from '../model/random-sequences.ts'
-import { drawFeatures, FIRST_OVERSHOOT_SEED, hasOvershoot } from './ledger/draw-sequence.ts'
+import {
+  drawFeatures,
+  FIRST_FAIR_SEED,
+  FIRST_OVERSHOOT_SEED,
+  hasFair,
+  hasOvershoot,
+} from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
 import { PairTable } from './table.ts'
 
-const SEQUENCES_MIN = 40
-const OVERSHOOT_SEQUENCES_MIN = 8
+/** Two features have their own seeds. A cell belongs to the last part whose feature it names. */
+const PARTS = [
+  { feature: '', offset: 0, sequencesMin: 40, hasSeed: () => true },
+  { feature: 'overshoot', offset: FIRST_OVERSHOOT_SEED, sequencesMin: 8, hasSeed: hasOvershoot },
+  { feature: 'fair', offset: FIRST_FAIR_SEED, sequencesMin: 8, hasSeed: hasFair },
+]
+type Part = (typeof PARTS)[number]
 /** More sequences are played only while a cell is empty. */
 const SEQUENCES_MAX = 90
 const CANDIDATES = 100
@@ -17,22 +28,22 @@ const FAILURES_MAX = 5
  * fill the table. So of each hundred seeds it plays the one that has most of the rare pairs.
  */
 export async function playSequences(coverage: Coverage): Promise<readonly string[]> {
-  return [...(await playPart(false, coverage)), ...(await playPart(true, coverage))]
+  const failures: string[] = []
+  for (const part of PARTS) failures.push(...(await playPart(part, coverage)))
+  return failures
 }
 
-/** Fills the cells of `overshoot`, or all others. */
-async function playPart(isOvershoot: boolean, coverage: Coverage): Promise<readonly string[]> {
+async function playPart(part: Part, coverage: Coverage): Promise<readonly string[]> {
   const failures: string[] = []
-  const [offset, sequencesMin] = isOvershoot
-    ? [FIRST_OVERSHOOT_SEED, OVERSHOOT_SEQUENCES_MIN]
-    : [0, SEQUENCES_MIN]
-  const isOfPart = (cell: string) => cell.includes('overshoot') === isOvershoot
+  const { offset, sequencesMin, hasSeed } = part
+  const isOfPart = (cell: string) =>
+    PARTS.findLast(({ feature }) => cell.includes(feature)) === part
   /** A pair that never acts must not keep the others from being played. */
   const tried = new Coverage()
   for (let played = 0; played < SEQUENCES_MAX && failures.length < FAILURES_MAX; played++) {
     if (played >= sequencesMin && !new PairTable(coverage).emptyCells.some(isOfPart)) break
     const all = Array.from({ length: CANDIDATES }, (_, at) => offset + played * CANDIDATES + at)
-    const seeds = all.filter((seed) => hasOvershoot(seed) === isOvershoot)
+    const seeds = all.filter(hasSeed)
     const rarities = seeds.map((seed) => rarityOf(featuresOf(seed), coverage, tried))
     const firstSeed = seeds[rarities.indexOf(Math.max(...rarities))] as number
     tried.add(featuresOf(firstSeed))

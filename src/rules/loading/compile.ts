@@ -94,7 +94,7 @@ function compileRule(
 ): RuleDefinition {
   const { name, description, match, key, on_missing_key: missing = 'deny', block } = rule
   const headers = rule.headers ?? defaults.headers
-  const onPartition = rule.on_partition ?? defaults.on_partition
+  const onPartition = rule.on_partition ?? inheritedPolicy(rule, defaults.on_partition)
   const partitionWeights = rule.partition_weights ?? defaults.partition_weights
   const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? false
   const overshoot = parseOvershoot(rule.overshoot)
@@ -130,6 +130,16 @@ function compileRule(
           },
         }),
   }
+}
+
+/**
+ * `fair` needs one owner. Rules with regions get `open` in its place, which has the same bound and also
+ * gives no key within its limit a share. Local mode has no policy.
+ */
+function inheritedPolicy(rule: RuleShape, policy?: OnPartition): OnPartition | undefined {
+  if (policy !== 'fair') return policy
+  if (rule.decided_by === 'local') return undefined
+  return rule.regions === 'lease' || byReach(rule.limits).perRegion.length > 0 ? 'open' : policy
 }
 
 function compileOwnLimits(

@@ -39,6 +39,7 @@ export const FEATURES = {
   envoy_budgets: 'calls of Envoy',
   envoy_quotas: 'quotas of Envoy',
   overshoot: 'overshoot',
+  fair: 'on_partition: fair',
 } as const
 
 export type Feature = keyof typeof FEATURES
@@ -148,6 +149,14 @@ export const REFUSALS: readonly Refusal[] = [
     instead: OWNER_DECIDES,
     message: (other) =>
       `overshoot has no effect for keys with ${other}, whose owner decides each check: choose another algorithm, or remove overshoot`,
+  },
+  {
+    feature: 'fair',
+    others: ['local', 'regions', 'per_region'],
+    code: 'needs_an_owner',
+    reason: 'one node of each side must see all refusals of a key',
+    message: (other) =>
+      `on_partition: fair needs one owner that sees all refusals of a key, so it does not work with ${other}: remove one of the two`,
   },
   {
     feature: 'on_partition',

@@ -14,9 +14,12 @@ import {
   TIERS,
 } from './sequence.ts'
 
-/** `overshoot` slows a sequence down, which would hide races of other features. So it has its own seeds. */
-const MIXED_FEATURES = (Object.keys(FEATURES) as Feature[]).filter((one) => one !== 'overshoot')
+/** `overshoot` and `fair` slow a sequence down, which would hide races of other features. So they have their own seeds. */
+const MIXED_FEATURES = (Object.keys(FEATURES) as Feature[]).filter(
+  (one) => one !== 'overshoot' && one !== 'fair',
+)
 export const FIRST_OVERSHOOT_SEED = 10_000
+export const FIRST_FAIR_SEED = 20_000
 /** After a change of rules or members, owners decide for less than this time. */
 const AGREEMENT_MS = 3_000
 const BURSTS = [60, 90, 120, 180, 240]
@@ -53,11 +56,16 @@ export function hasOvershoot(seed: number): boolean {
   return seed >= FIRST_OVERSHOOT_SEED && seed % 5 === 0
 }
 
+export function hasFair(seed: number): boolean {
+  return seed >= FIRST_FAIR_SEED && seed % 7 === 0
+}
+
 export function drawFeatures(random: Random, seed: number): ReadonlySet<Feature> {
   const firsts = seed % 2 === 0 ? EXCLUSIVE : MIXED_FEATURES
   const first = hasOvershoot(seed) ? 'overshoot' : firsts[Math.floor(seed / 2) % firsts.length]
-  const features = new Set([first as Feature])
+  const features = new Set<Feature>(hasFair(seed) ? ['fair'] : [])
   const isPossible = (one: Feature) => [...features].every((other) => !findRefusal(one, other))
+  if (first !== undefined && isPossible(first)) features.add(first)
   const shuffled = shuffle(random, MIXED_FEATURES)
   const algorithms = shuffled.filter((feature) => feature in ALGORITHMS)
   features.add(algorithms.find(isPossible) as Feature)
@@ -87,7 +95,7 @@ class Draw {
     const properties = Object.assign({}, ...[...features].map((feature) => PROPERTIES[feature]))
     const free = this.#withBillingMonth(this.#limitsOfRule())
     if (features.has('on_partition') && !free.every(({ per }) => per)) {
-      properties.on_partition = this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
+      properties.on_partition ??= this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
     }
     const other = [{ rate: `${this.#oneOf(BURSTS)}/${PERIOD}` }]
     const paced = features.has('waiting') ? [...other, PACE] : other
@@ -167,6 +175,7 @@ class Draw {
     local: () => this.#series(8, this.#oneOf([0, 5])).slice(0, 1),
     regions: () => this.#series(3, 200),
     on_partition: () => [{ ...this.#request(), cut: this.#node() }],
+    fair: () => [this.#cutOffCheck(), ...this.#anyEpisode(), this.#cutOffCheck()],
     envoy_budgets: () => [
       this.#budget(),
       { ...this.#budget(), cost: this.#oneIn(2) ? 0 : -this.#cost() },
@@ -267,6 +276,12 @@ class Draw {
     const isHeld = this.#features.has('waiting') && this.#oneIn(5)
     const asksUsage = this.#oneIn(3)
     return { ...this.#at('check'), cost: this.#cost(), isJoint: this.#isJoint(), isHeld, asksUsage }
+  }
+
+  /** The node is alone, and the cost is often more than its share of what is left. */
+  #cutOffCheck(): Check {
+    const check = this.#check()
+    return { ...check, cost: Math.ceil(this.#oneOf(BURSTS) / NODES), cut: check.node }
   }
 
   #read(): Step {

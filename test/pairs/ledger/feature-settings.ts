@@ -36,4 +36,5 @@ export const PROPERTIES: Partial<Record<Feature, Properties>> = {
   leases: { leases: true },
   local: { decided_by: 'local' },
   regions: { regions: 'lease' },
+  fair: { on_partition: 'fair' },
 }

@@ -135,7 +135,7 @@ class Play {
   /** Whether a side of a short split may admit the whole limit. */
   #hasWholeLimit(side = 1): boolean {
     const policy = this.#main.properties.on_partition
-    return policy === 'open' || (policy === 'closed' && side > 1 / 2)
+    return policy === 'open' || policy === 'fair' || (policy === 'closed' && side > 1 / 2)
   }
 
   async #send(step: Step): Promise<unknown> {
@@ -176,6 +176,7 @@ class Play {
     await this.#cluster.pause(GOSSIP_MS)
     this.#cluster.setCut(node, isCut)
     if (isCut) this.#main.mayRecount()
+    this.#main.mayEstimate()
     // Allotments outlast a cut by some seconds.
     await this.#cluster.pause(this.#main.properties.regions ? 2.5 * NOTICE_MS : NOTICE_MS)
   }
@@ -257,6 +258,7 @@ class Play {
     const acted: Feature[] = [...accounts[0].features, 'envoy_quotas']
     this.features.push(accounts.length > 1 ? [...acted, 'several_rules'] : acted)
     for (const account of accounts) account.rule.charge(account, exactly(admitted))
+    this.#main.mayEstimate()
   }
 
   async #correct({ action, cost: wanted, node }: Correction): Promise<void> {

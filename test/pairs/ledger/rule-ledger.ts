@@ -31,6 +31,8 @@ export interface Account {
 /** What the documentation says about the key under one rule. */
 export class RuleLedger {
   readonly sources: LimitSources
+  /** Until then, `on_partition: fair` must give the key its whole limit. */
+  mayHaveBeenRefused = false
   /** If all limits are per region, each region has its own block. */
   readonly #blocks = new Map<string | undefined, Block>()
   readonly #file: RulesFile
@@ -108,6 +110,13 @@ export class RuleLedger {
 
   restart(): void {
     for (const counter of this.#counters.values()) counter.changeOwner()
+    this.mayEstimate()
+  }
+
+  /** Call it when the node that decides knows some use only from the counts of another node. */
+  mayEstimate(): void {
+    if (this.properties.on_partition !== 'fair') return
+    for (const counter of this.#counters.values()) counter.mayEstimate()
   }
 
   mayRecount(): void {

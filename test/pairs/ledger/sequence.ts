@@ -36,7 +36,7 @@ export interface Properties {
   readonly tier?: string
   readonly tiers_count?: 'together'
   readonly billing_day?: string
-  readonly on_partition?: 'majority' | 'share' | 'open' | 'closed'
+  readonly on_partition?: 'majority' | 'share' | 'open' | 'closed' | 'fair'
 }
 
 export const SUSPENSIONS = ['unlimited', 'blocked', 'off'] as const

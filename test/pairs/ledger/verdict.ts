@@ -60,6 +60,8 @@ export class Verdict {
     const [main] = accounts
     this.features = [...main.features]
     if (this.#weightOf(main) < 1) this.features.push('on_partition')
+    if (isFair(main) && request.side !== undefined) this.features.push('fair')
+    const isRefused = main.rule.isShadow ? this.#mayRefuse(main) : !outcome.allowed
     // Only its longest wait refuses a check for which a leaky bucket has room.
     const isLate = request.isHeld && main.counters.some((counter) => counter.queued().min > 0)
     if (isLate && freeOf(main).min >= request.cost) this.features.push('waiting')
@@ -70,6 +72,7 @@ export class Verdict {
     else this.#expectRefusal(enforced)
     if (main.rule.isShadow) this.#enterShadow(main)
     for (const account of enforced) this.#enter(account, outcome.allowed)
+    if (isRefused) main.rule.mayHaveBeenRefused = true
     if (this.wrong.length === 0) this.#expectRemaining()
     if (this.wrong.length === 0 && request.asksUsage) this.#expectUsed()
   }
@@ -126,7 +129,8 @@ export class Verdict {
     const { cost, isHeld, isConcurrent } = this.#request
     if (blockMsOf(account, this.#nowMs).min > 0) return true
     if (isHeld && cost > 0 && counters.some((counter) => counter.queued().min > 0)) return true
-    const weight = this.#weightOf(account)
+    // A side may not have heard of a refusal.
+    const weight = isFair(account) ? 1 : this.#weightOf(account)
     const shared = weight * Math.max(0, this.#sharedFree(account))
     // A check that costs more than the share of the burst passes when the key is unused.
     const mayPassAlone = weight > 0 && counters[0]?.isUsed === false
@@ -137,6 +141,10 @@ export class Verdict {
     const unknown = cost === 0 ? 0 : overshoot + unfollowed
     if (unknown > 0) return freeOf(account).max + unknown < cost
     return counters.some((counter) => counter.lacksRoom(cost))
+  }
+
+  #mayRefuse(account: Account): boolean {
+    return this.#mayLackRoom(account) || this.#waitMsMax(account) > 0
   }
 
   #mayLackRoom(account: Account): boolean {
@@ -158,6 +166,7 @@ export class Verdict {
     const mayHaveAll = side > 1 / 2 && splitForMs >= PARTITION_HOLD_MS - GOSSIP_INTERVAL_MS
     if (policy === 'majority' && mayHaveAll && this.#outcome.allowed) return 1
     if (policy === 'open' || isOnlyPerRegion) return 1
+    if (policy === 'fair') return side < 1 / 2 && rule.mayHaveBeenRefused ? side : 1
     return policy === 'closed' ? Math.round(side) : side
   }
 
@@ -186,7 +195,7 @@ export class Verdict {
     const { allowed, reason } = this.#outcome
     const { cost, isReport } = this.#request
     const mustRefuse = this.#mustRefuse(account)
-    const mayRefuse = this.#mayLackRoom(account) || this.#waitMsMax(account) > 0
+    const mayRefuse = this.#mayRefuse(account)
     if (allowed && reason !== undefined) {
       const isRefused = reason === 'shadow'
       if (!isRefused) this.#expectRoom(account)
@@ -285,4 +294,8 @@ export class Verdict {
     const states = [isBlocked && 'is blocked', rule.sources.isLowered && 'is lowered']
     return [`the key has used ${counters.join(' and ')}`, ...states.filter(Boolean)].join(', ')
   }
+}
+
+function isFair({ rule }: Account): boolean {
+  return rule.properties.on_partition === 'fair'
 }

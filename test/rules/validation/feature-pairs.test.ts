@@ -37,6 +37,7 @@ const SETTINGS = {
   regions: { regions: 'lease' },
   envoy_budgets: { match: { domain: 'edge' }, key: '{rule}' },
   on_partition: { on_partition: 'closed' },
+  fair: { on_partition: 'fair' },
 }
 
 /** Rules with both features, whose limits are all per region or all for the whole cluster. */
@@ -121,6 +122,24 @@ test('a limit per region beside a common one does not prevent leases or allotmen
 
 test('a default policy for splits is no mistake in a local rule', () => {
   expect(codesOf({ ...rulesWith('local'), defaults: { on_partition: 'share' } })).toEqual([])
+})
+
+const PER_REGION = { rate: '50/s', per: 'region' }
+const UNUSED = ['partition_policy_unused']
+
+test.each([
+  [{ block: '1m' }, ['fair', 'fair'], []],
+  [{ decided_by: 'local' }, [undefined], []],
+  [{ regions: 'lease' }, ['open'], UNUSED],
+  [{ regions: 'lease', on_partition: 'open' }, ['open'], []],
+  [{ limits: [PER_REGION], block: '1m' }, ['open', 'open'], []],
+  [{ limits: [LIMITS.token_bucket, PER_REGION] }, ['open', undefined], UNUSED],
+])('with fair as the default, the counters of %j have %j', (settings, policies, codes) => {
+  const rules = [{ name: 'a', limits: [LIMITS.token_bucket], ...settings }]
+  const file = { defaults: { on_partition: 'fair' }, rules }
+  const counters = parseRulesValue(file).coreRules.filter(({ name }) => name.startsWith('a'))
+  expect(counters.map(({ onPartition }) => onPartition)).toEqual(policies)
+  expect(codesOf(file)).toEqual(codes)
 })
 
 test('the list agrees with the core about the limits of each way to decide', () => {
