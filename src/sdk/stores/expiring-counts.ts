@@ -210,13 +210,14 @@ export class ExpiringCounts {
       const step = all[index] as Step & { readonly cost: number }
       const own: Decided | undefined = answer?.steps?.at(-1 - index) ?? answer
       const isRefused = answer?.allowed === false
-      const counted = own && !isRefused ? this.#client.usedAfter(step, own) : own?.used
-      const tokens = counted ?? (isRefused ? 0 : step.cost)
+      const counted =
+        own && !isRefused ? this.#client.countAfter(step, own, this.#settings.points) : own
+      const tokens = counted?.used ?? (isRefused ? 0 : step.cost)
       if (isRefused && place === first) {
         const points = this.#refusedPoints(tokens, cost)
         return { place, tokens, points, weighted: points, leftMs: answer.retryAfterMs, isRefused }
       }
-      const ageMs = own && tokens > 0 ? place.windowMs - own.resetMs : 0
+      const ageMs = counted && tokens > 0 ? place.windowMs - counted.resetMs : 0
       const leftMs = Math.max(0, place.lengthMs - ageMs)
       const points = Math.max(0, tokens - place.extra)
       const weighted = own ? weightedHits(points, step.cost, own) : points

@@ -32,6 +32,8 @@ export class WeirStore {
   readonly #hasOwnPrefix: boolean
   readonly #client: StoreClient
   #windowMs = 0
+  /** The limit of the library, unless that is a function. */
+  #hitsMax = HITS_MAX
   #limits: Check['limits']
 
   /** @throws Error for an invalid option. */
@@ -46,7 +48,8 @@ export class WeirStore {
   }
 
   /** express-rate-limit calls it with its options. */
-  init({ windowMs }: { readonly windowMs: number }): void {
+  init({ windowMs, limit }: { readonly windowMs: number; readonly limit?: unknown }): void {
+    if (typeof limit === 'number') this.#hitsMax = limit
     this.#windowMs = windowMsOf(windowMs)
     this.#limits = firstHitWindow(HITS_MAX, windowMs)
     if (!this.#hasOwnPrefix) this.prefix = `rl:${this.#windowMs}:`
@@ -88,10 +91,9 @@ export class WeirStore {
     if (!answer.allowed) {
       return { totalHits: HITS_MAX, resetTime: new Date(Date.now() + answer.retryAfterMs) }
     }
-    const totalHits = weightedHits(this.#client.usedAfter(check, answer), cost, answer)
-    return totalHits > 0
-      ? { totalHits, resetTime: new Date(Date.now() + answer.resetMs) }
-      : undefined
+    const { used, resetMs } = this.#client.countAfter(check, answer, this.#hitsMax)
+    const totalHits = weightedHits(used, cost, answer)
+    return totalHits > 0 ? { totalHits, resetTime: new Date(Date.now() + resetMs) } : undefined
   }
 
   async #refund(key: string, cost: number): Promise<void> {

@@ -56,6 +56,19 @@ export function weightedHits(used: number, cost: number, answer: Decided): numbe
   return Math.max(used, Math.ceil(usedOfShare / weight - ROUNDING))
 }
 
+/** The tokens in a window, and the time until it ends. */
+interface WindowCount {
+  readonly used: number
+  readonly resetMs: number
+}
+
+interface OwnCount {
+  used: number
+  readonly endMs: number
+  /** It continues a count that a node has reported. */
+  readonly isFromNode: boolean
+}
+
 /** The keys that a store counts itself. A further one replaces the oldest. */
 const OWN_COUNTS_MAX = 10_000
 
@@ -86,7 +99,7 @@ export class StoreClient {
   readonly #ownClient: JointClient | undefined
   /** The running changes by key. The deadline of the client ends each one. */
   readonly #changes = new Map<string, Promise<unknown>>()
-  readonly #ownCounts = new Map<string, { used: number; readonly endMs: number }>()
+  readonly #ownCounts = new Map<string, OwnCount>()
 
   /** @throws Error for an invalid option. `store` names what the options belong to. */
   constructor(store: string, options: CounterNames & (SharedClient | ClientOptions)) {
@@ -125,22 +138,26 @@ export class StoreClient {
    * What a key has used after an admitted check with `usage`. Call it once for each answer.
    * `remaining` does not say that: in a split or beside a late owner, it describes only a share.
    *
-   * A side of a large cluster may have no node with the counts of a key. Then this process counts.
+   * A side of a large cluster may have no node with the counts of a key. Then this process counts. It
+   * remembers the keys above `usedMax`, the limit of the library, so that they stay refused.
    */
-  usedAfter({ key, cost = 1 }: Step, answer: Decided): number {
-    if (answer.used !== undefined) return answer.used
-    if (answer.consistency === 'exact') return answer.limit - answer.remaining
-    const counts = this.#ownCounts
-    let count = counts.get(key)
-    if (count === undefined || count.endMs <= Date.now() || answer.resetMs === 0) {
-      counts.delete(key)
-      if (cost === 0) return 0
-      if (counts.size >= OWN_COUNTS_MAX) counts.delete(counts.keys().next().value as string)
-      count = { used: 0, endMs: Date.now() + answer.resetMs }
-      counts.set(key, count)
+  countAfter({ key, cost = 1 }: Step, answer: Decided, usedMax: number): WindowCount {
+    const { consistency, limit, remaining, resetMs } = answer
+    const used = answer.used ?? (consistency === 'exact' ? limit - remaining : undefined)
+    const own = this.#ownCounts.get(key)
+    if (used !== undefined) {
+      if (used > usedMax) this.#setOwnCount(key, { used, resetMs }, true)
+      else if (own?.isFromNode) this.#ownCounts.delete(key)
+      return { used, resetMs }
     }
-    count.used += cost
-    return count.used
+    const leftMs = (own?.endMs ?? 0) - Date.now()
+    if (own !== undefined && leftMs > 0 && (own.isFromNode || resetMs > 0)) {
+      own.used += cost
+      return { used: own.used, resetMs: own.isFromNode ? leftMs : resetMs }
+    }
+    this.#ownCounts.delete(key)
+    if (cost > 0) this.#setOwnCount(key, { used: cost, resetMs }, false)
+    return { used: cost, resetMs }
   }
 
   /** @throws Error unless a node has executed it. */
@@ -188,6 +205,13 @@ export class StoreClient {
   async close(): Promise<void> {
     await Promise.all(this.#changes.values())
     await this.#ownClient?.close()
+  }
+
+  #setOwnCount(key: string, { used, resetMs }: WindowCount, isFromNode: boolean): void {
+    const counts = this.#ownCounts
+    if (counts.size >= OWN_COUNTS_MAX && !counts.has(key))
+      counts.delete(counts.keys().next().value as string)
+    counts.set(key, { used, endMs: Date.now() + resetMs, isFromNode })
   }
 
   #lowerOwnCount({ key, cost = 1 }: Check): void {

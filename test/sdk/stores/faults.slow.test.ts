@@ -13,24 +13,32 @@ const RULE = { name: 'limits', limits: 'unlimited', limits_from_request: true }
 
 type Hit = (key: string) => Promise<{ passes: boolean; hits: number }>
 
-const STORES: Record<string, (client: SharedClient['client'], limit: number) => Hit> = {
-  'express-rate-limit'(client, limit) {
+const STORES: Record<
+  string,
+  (client: SharedClient['client'], limit: number, windowMs?: number) => Hit
+> = {
+  'express-rate-limit'(client, limit, windowMs = HOUR_MS) {
     const store = new WeirStore({ client })
-    store.init({ windowMs: HOUR_MS })
+    store.init({ windowMs, limit })
     return async (key) => {
       const { totalHits } = await store.increment(key)
       return { passes: totalHits <= limit, hits: totalHits }
     }
   },
-  NestJS(client, limit) {
+  NestJS(client, limit, windowMs = HOUR_MS) {
     const storage = new WeirThrottlerStorage({ client })
     return async (key) => {
-      const { isBlocked, totalHits } = await storage.increment(key, HOUR_MS, limit, HOUR_MS, 'a')
+      const { isBlocked, totalHits } = await storage.increment(key, windowMs, limit, HOUR_MS, 'a')
       return { passes: !isBlocked, hits: totalHits }
     }
   },
-  'rate-limiter-flexible'(client, points) {
-    const limiter = new RateLimiterWeir({ client, points, duration: 3_600, blockDuration: 600 })
+  'rate-limiter-flexible'(client, points, windowMs = HOUR_MS) {
+    const limiter = new RateLimiterWeir({
+      client,
+      points,
+      duration: windowMs / 1_000,
+      blockDuration: 600,
+    })
     return (key) =>
       limiter.consume(key).then(
         ({ consumedPoints }) => ({ passes: true, hits: consumedPoints }),
@@ -149,6 +157,7 @@ describe.each(Object.entries(STORES))('in a split, %s', (_, open) => {
     { nodes: 2, policy: 'share', limit: 10, before: 3, sides: [3, 3] },
     { nodes: 2, policy: 'share', limit: 1, before: 0, sides: [1, 1] },
     { nodes: 2, policy: 'open', limit: 10, before: 4, sides: [6, 6] },
+    { nodes: 2, policy: 'fair', limit: 10, before: 4, sides: [6, 6] },
     { nodes: 3, policy: 'share', limit: 10, before: 0, sides: [3, 6] },
     { nodes: 3, policy: 'share', limit: 12, before: 3, sides: [3, 6] },
     { nodes: 3, policy: 'majority', limit: 10, before: 0, sides: [3, 10] },
@@ -184,4 +193,92 @@ describe.each(Object.entries(STORES))('in a split, %s', (_, open) => {
     await cluster.pause(10_000)
     expect(await passes()).toBe(true)
   })
+})
+
+/** For those that let the nodes decide by one limit. */
+const plainCheck =
+  (algorithm: object): (typeof STORES)[string] =>
+  (client, limit, windowMs = HOUR_MS) =>
+  async (key) => {
+    const limits = [{ rate: `${limit}/${windowMs}ms`, ...algorithm }]
+    const { allowed, remaining = 0 } = await client.check({ rule: 'limits', key, limits })
+    return { passes: allowed, hits: limit - remaining }
+  }
+
+const ALL_STORES = Object.entries({
+  ...STORES,
+  'the check of CL.THROTTLE': plainCheck({}),
+  'the fixed window of Python': plainCheck({ algorithm: 'fixed-window', opens: 'first-hit' }),
+})
+
+describe.each(ALL_STORES)('with fair, %s', (_, open) => {
+  /** Eight users keep to the node that will be cut off, and eight to another one. */
+  async function start(nodes: number, windowMs: number) {
+    const rules = [{ ...RULE, on_partition: 'fair' }]
+    const cluster = await MemoryCluster.start(nodes, { version: 1, rules })
+    const hits = [0, 1].flatMap((node) => {
+      const hit = open(virtualClient(cluster, node), 10, windowMs)
+      return Array.from({ length: 8 }, (_, at) => () => hit(`user-${node}-${at}`))
+    })
+    async function expectRounds(rounds: number, passes: boolean, gapMs: number) {
+      for (let round = 0; round < rounds; round++) {
+        const results = await cluster.until(Promise.all(hits.map((hit) => hit())))
+        expect(
+          results.map((one) => one.passes),
+          `round ${round}`,
+        ).toEqual(hits.map(() => passes))
+        await cluster.pause(gapMs)
+      }
+    }
+    return { cluster, expectRounds }
+  }
+
+  test.each([2, 3, 10])('admits exactly the limit across a split of %i nodes', async (nodes) => {
+    const { cluster, expectRounds } = await start(nodes, HOUR_MS)
+    await expectRounds(2, true, 1_000)
+    cluster.setCut(0, true)
+    await expectRounds(6, true, 2_000)
+    cluster.setCut(0, false)
+    await expectRounds(2, true, 8_000)
+    await expectRounds(1, false, 0)
+  })
+
+  test.each([2, 10])(
+    'admits steady users whose windows end in a split of %i nodes',
+    async (nodes) => {
+      const { cluster, expectRounds } = await start(nodes, 6_000)
+      for (const isCut of [false, true, false]) {
+        cluster.setCut(0, isCut)
+        await expectRounds(22, true, 700)
+      }
+    },
+  )
+
+  test.each([3, 10])(
+    'refuses used-up users during and after a split of %i nodes',
+    async (nodes) => {
+      const { cluster, expectRounds } = await start(nodes, HOUR_MS)
+      await expectRounds(10, true, 0)
+      for (const isCut of [false, true, false]) {
+        cluster.setCut(0, isCut)
+        await expectRounds(4, false, 3_000)
+      }
+    },
+  )
+})
+
+test('a store forgets that a user was used up when it sees a lower count', async () => {
+  const rules = [{ ...RULE, on_partition: 'fair' }]
+  const cluster = await MemoryCluster.start(10, { version: 1, rules })
+  const at = (node: number) =>
+    new RateLimiterWeir({ client: virtualClient(cluster, node), points: 5, duration: 3_600 })
+  const [own, other] = [at(0), at(1)]
+  const forAll = (call: (key: string) => Promise<unknown>) =>
+    cluster.until(Promise.all(['ann', 'bob', 'cy', 'dee'].map(call)))
+  await forAll((key) => own.penalty(key, 6))
+  await forAll((key) => other.delete(key))
+  await forAll((key) => own.consume(key))
+  await cluster.pause(10_000)
+  await split(cluster)
+  await expect(forAll((key) => own.consume(key))).resolves.toHaveLength(4)
 })
