@@ -1,4 +1,6 @@
 version: 1
+# In a network split, only keys that run into their limit get a share of it.
+defaults: { on_partition: fair }
 rules:
   # 100 tokens a second, at most 100 at once.
   - name: demo
@@ -8,3 +10,5 @@ rules:
   # Five tries, then one every twelve seconds.
   - name: login
     limits: [{ rate: 5/m, burst: 5 }]
+    # The sides of a split divide the tries.
+    on_partition: share

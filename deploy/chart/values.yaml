@@ -24,6 +24,7 @@ replicas: 3
 # A change reaches the nodes within a minute or two, and they apply it while they run.
 # rules:
 #   version: 1
+#   defaults: { on_partition: fair }
 #   rules: [{ name: per-user, limits: [{ rate: 100/m }], overshoot: 1/node }]
 
 # A Job runs `weir rules check` before each installation and upgrade, which fails if the rules are invalid.

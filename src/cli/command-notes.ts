@@ -134,7 +134,7 @@ advice as mend. A check does not pass when:
   overshoot   in the last two minutes, this node has forwarded most checks of a
               rule with overshoot, or an owner had too many keys near their
               limits. This is only advice, too
-  partition   this side of a possible split has only a share of the limits
+  partition   this side of a possible split may have only a share of the limits
   copies      keys may have lost their counts: as many members as a key has
               copies have ended within 10 s without a hand-over, and not all in
               one of several zones. It warns for ten minutes, or until these

@@ -55,10 +55,14 @@ export function usageText({ rate, used, remaining, renews, assumed }: LimitUsage
 }
 
 /** The remaining tokens of a key as text. In a split, `remaining` is only the share of one side. */
-export function remainingText({ limit, remaining, used, weight, decidedBy }: CheckAnswer): string {
+export function remainingText(answer: CheckAnswer): string {
+  const { allowed, limit, remaining, used, weight, decidedBy, consistency } = answer
   if (decidedBy === 'at_once') return `${remaining} of ${limit} left by an estimate`
   if (limit === COUNT_MAX) return 'not limited'
-  if (weight === 1 || used === undefined) return `${remaining} of ${limit} left`
-  const left = Math.max(0, Number(limit) - used)
+  const left = Math.max(0, Number(limit) - (used ?? 0))
+  // Under `on_partition: fair`, a key with a share has the weight 1 while it is admitted.
+  const isShare =
+    weight !== 1 || (allowed && consistency === 'partitioned' && Number(remaining) < left)
+  if (!isShare || used === undefined) return `${remaining} of ${limit} left`
   return `${left} of ${limit} left; this side of a split may admit ${remaining}`
 }

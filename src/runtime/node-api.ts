@@ -291,7 +291,10 @@ export interface PartitionInspection {
   readonly policy: OnPartition
   /** How the members are weighted. */
   readonly weights: PartitionWeights
-  /** Fraction of the limits that this node may admit now. It is 1 while there is no partition. */
+  /**
+   * Fraction of the limits that this node may admit now. It is 1 while there is no partition. Under
+   * `fair`, it applies only after the key has run into a limit.
+   */
   readonly weight: number
 }
 

@@ -6,6 +6,7 @@ import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 test.each([
   ['majority', 30, 'partition_share'],
   ['open', 90, 'over_limit'],
+  ['fair', 90, 'over_limit'],
 ])('with %s, a cut-off node admits %i of the last 90 requests', async (policy, share, reason) => {
   const rules = [{ name: 'api', on_partition: policy, limits: [{ rate: '1000/month' }] }]
   const cluster = await MemoryCluster.start(3, { rules })

@@ -219,8 +219,11 @@ function deciderText({ owners, partition, perRegion, inRegion, parts }: Inspecte
   const next = others.slice(0, 2)
   const successors = next.length === 0 ? '' : ` If it fails: ${next.join(', then ')}.`
   const weight = partition?.weight ?? 1
+  const when = partition?.policy === 'fair' ? ' once the key has run into it' : ''
   const share =
-    weight === 1 ? '' : ` Because of the split, this side admits ${percent(weight)} of the limit.`
+    weight === 1
+      ? ''
+      : ` Because of the split, this side admits ${percent(weight)} of the limit${when}.`
   const holders = parts === undefined ? '' : ` Allotments: ${listed(parts.map(allotmentText))}.`
   const [near] = inRegion?.owners ?? []
   const besides = near === undefined ? '' : ` ${near} decides the limits of this region.`

@@ -229,7 +229,8 @@ function decisionLines(answer: ExplainedAnswer): string[] {
 
 function partitionText({ policy, weights, weight }: PartitionInspection): string {
   const percent = Math.round(100 * weight)
-  return `network split: this side may use ${percent} % of the limits (${policy}, by ${weights})`
+  const when = policy === 'fair' ? ' once the key has run into them, and all until then' : ''
+  return `network split: this side may use ${percent} % of the limits${when} (${policy}, by ${weights})`
 }
 
 interface ExplainedAnswer {

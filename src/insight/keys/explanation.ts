@@ -232,10 +232,12 @@ function limitExplanations(
  * belongs to a share of the limit. Then `level`, this node's own value, is used.
  */
 function tokensInUse(
-  { limit, remaining, weight, adapt, decidedBy }: RuleAnswer,
+  { limit, remaining, weight, adapt, decidedBy, consistency }: RuleAnswer,
   level: number,
 ): number {
   if (decidedBy === 'at_once') return level
   const burst = Math.max(1, Math.floor((limit * (adapt?.percent ?? 100)) / 100))
-  return remaining > 0 && weight === 1 ? Math.max(0, burst - remaining) : level
+  // Under `on_partition: fair`, a key with a share has the weight 1 while it is admitted.
+  const isWhole = weight === 1 && consistency !== 'partitioned'
+  return remaining > 0 && isWhole ? Math.max(0, burst - remaining) : level
 }

@@ -120,6 +120,6 @@ function partitionInspection(
   nowMs: number,
 ): NonNullable<KeyInspection['partition']> {
   const reachable = reachability.reachableFor(membership.self.id, nowMs, partitionWeights)
-  const weight = limitFraction(partitionLimit(onPartition, reachable))
+  const weight = limitFraction(partitionLimit(onPartition, reachable), true)
   return { policy: onPartition, weights: partitionWeights, weight }
 }

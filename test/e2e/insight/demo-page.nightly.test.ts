@@ -61,7 +61,7 @@ test('the limit holds while a visitor kills the owner on its own page and splits
   await expect.poll(usage, { timeout: 10_000 }).toMatch(COMPLETE_USAGE)
 
   await press('Split the network')
-  // After 10 s the majority has the whole limit, and the single node keeps its third.
+  // The majority misses only one node, so it has the whole limit. The single node has its third.
   await step('split', 133, 2)
   expect(await Promise.all([n1, n2, n3].map(reachedBy))).toEqual([2, 2, 1])
   await expectOtherSide(page, owner === 'n3' ? ['n1', n1] : ['n3', n3])

@@ -137,7 +137,7 @@ test.each([
 ])('with fair as the default, the counters of %j have %j', (settings, policies, codes) => {
   const rules = [{ name: 'a', limits: [LIMITS.token_bucket], ...settings }]
   const file = { defaults: { on_partition: 'fair' }, rules }
-  const counters = parseRulesValue(file).coreRules.filter(({ name }) => name.startsWith('a'))
+  const counters = parseRulesValue(file).coreRules.filter(({ isInternal }) => !isInternal)
   expect(counters.map(({ onPartition }) => onPartition)).toEqual(policies)
   expect(codesOf(file)).toEqual(codes)
 })

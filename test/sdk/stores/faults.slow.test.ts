@@ -201,7 +201,11 @@ const plainCheck =
   (client, limit, windowMs = HOUR_MS) =>
   async (key) => {
     const limits = [{ rate: `${limit}/${windowMs}ms`, ...algorithm }]
-    const { allowed, remaining = 0 } = await client.check({ rule: 'limits', key, limits })
+    const { allowed, remaining } = (await client.check({
+      rule: 'limits',
+      key,
+      limits,
+    })) as NodeAnswer
     return { passes: allowed, hits: limit - remaining }
   }
 

@@ -118,7 +118,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     consistency:
       'bounded: exact except for the overshoot of the rule; degraded: a fallback or a node in local mode decided; partitioned: members that may be alive, or all seeds, are unreachable',
     overshootBound: 'how many tokens above the limit can be admitted at worst; not a measurement',
-    weight: 'the share of the limit for this side of a split, otherwise 1',
+    weight:
+      'the share of the limit for this side of a split, otherwise 1. Under `fair`, only refusals show the share',
     owner: 'the name of the node that owns the key',
     node: 'the name of the node that answers',
     delayMs: 'for a leaky bucket or a slot: how long to wait before the work',
@@ -144,7 +145,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     'rules.rollout': 'during a rollout: `canary` says whether this key has the new limits',
     'rules.refusals': 'with cost 0: how often the key was refused in the last minutes',
     'rules.owners': 'the nodes that decide the key, in this order',
-    'rules.partition': 'the policy for splits, and the weight of this side',
+    'rules.partition':
+      'the policy for splits, and the weight of this side. Under `fair`, it applies only to a key that has run into a limit',
     'rules.limits':
       'the tokens in use after this check, and how many each node has admitted, as far as this node knows',
     'rules.parts':
