@@ -182,6 +182,8 @@ export interface ForwardedCheck extends KeyRef {
   readonly account?: Account | undefined
   /** For `on_partition: fair`: a node has refused the key, which counts as being at its limit for so long. */
   readonly atLimitForMs?: number | undefined
+  /** For the same policy: how long the check has waited for nodes that did not answer. */
+  readonly waitedMs?: number | undefined
 }
 
 /** Checks of one event loop turn for one peer, and what the sender knows about their keys. */

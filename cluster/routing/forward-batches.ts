@@ -53,7 +53,7 @@ export class ForwardBatches {
       batch.ruleNamesLength += check.rule.length
     }
     if (check.account !== undefined) batch.options += 1
-    if (check.atLimitForMs !== undefined) batch.options += 1
+    if ((check.atLimitForMs ?? check.waitedMs) !== undefined) batch.options += 1
     const isFull =
       checks.length + batch.options >= FRAME_CHECKS_MAX ||
       rules.length >= MESSAGE_RULES_MAX ||

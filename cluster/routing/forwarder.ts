@@ -229,6 +229,7 @@ export class Forwarder {
         modifiers,
         account: check.account,
         atLimitForMs: check.atLimitForMs,
+        waitedMs: check.waitedMs || undefined,
       },
       nowMs,
     )

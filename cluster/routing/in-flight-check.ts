@@ -49,8 +49,10 @@ export function hasExpired({ expiresMs }: InFlightCheck, nowMs: number): boolean
 
 /** The same check after a delay. An `undo` still names the time at which its tokens were taken. */
 export function delayedBy(check: InFlightCheck, delayMs: number): InFlightCheck {
-  if (check.ageMs === undefined || delayMs <= 0) return check
-  return { ...check, ageMs: check.ageMs + Math.floor(delayMs) }
+  const { ageMs, waitedMs } = check
+  if (delayMs <= 0) return check
+  if (waitedMs !== undefined) return { ...check, waitedMs: waitedMs + Math.floor(delayMs) }
+  return ageMs === undefined ? check : { ...check, ageMs: ageMs + Math.floor(delayMs) }
 }
 
 /** The same check after `target` did not decide it. `attempts`: how many it has used up. */

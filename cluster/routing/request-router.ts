@@ -136,6 +136,7 @@ export class RequestRouter {
         modifiers,
         account: forwarded.account,
         atLimitForMs: forwarded.atLimitForMs,
+        waitedMs: forwarded.waitedMs,
         forwardedBy: from,
         triedNodes: NO_TRIED_NODES,
         deadline: undefined,

@@ -83,6 +83,7 @@ export function decodeCheck(item: FrameReader, rules: readonly string[]): Forwar
     modifiers: undefined,
     account: undefined,
     atLimitForMs: undefined,
+    waitedMs: undefined,
   }
   if (check.hops === HOLDER_HOPS) {
     check.hops = 1
@@ -112,7 +113,7 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
 export function hasOptions(check: ForwardedCheck): boolean {
   const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = check
   const option = requestedLeaseTokens ?? trace ?? modifiers ?? isSettlement ?? validForMs ?? account
-  return (option ?? check.atLimitForMs) !== undefined
+  return (option ?? check.atLimitForMs ?? check.waitedMs) !== undefined
 }
 
 /** The optional fields at the end of a frame, up to the last one that is not empty. */
@@ -125,6 +126,7 @@ export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[]
     encodeNumbers(checks, 'validForMs'),
     encodeAccounts(checks),
     encodeNumbers(checks, 'atLimitForMs'),
+    encodeNumbers(checks, 'waitedMs'),
   ]
   return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
 }
@@ -132,7 +134,7 @@ export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[]
 /** The index and the value of each check that has this field. */
 function encodeNumbers(
   checks: readonly ForwardedCheck[],
-  field: 'requestedLeaseTokens' | 'validForMs' | 'atLimitForMs',
+  field: 'requestedLeaseTokens' | 'validForMs' | 'atLimitForMs' | 'waitedMs',
 ): number[] {
   const flat: number[] = []
   checks.forEach(({ [field]: value }, at) => {
@@ -192,14 +194,15 @@ export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[])
     checks[at] = { ...itemAt(checks, at), validForMs }
   const accounts = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAccount))
   for (const { at, account } of accounts ?? []) Object.assign(itemAt(checks, at), { account })
-  const atLimits = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAtLimit))
-  for (const { at, atLimitForMs } of atLimits ?? [])
-    Object.assign(itemAt(checks, at), { atLimitForMs })
+  for (const field of ['atLimitForMs', 'waitedMs'] as const) {
+    const durations = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeDuration))
+    for (const { at, ms } of durations ?? []) Object.assign(itemAt(checks, at), { [field]: ms })
+  }
   return checks
 }
 
-function decodeAtLimit(item: FrameReader): { readonly at: number; readonly atLimitForMs: number } {
-  return { at: decodeIndex(item), atLimitForMs: item.uint() }
+function decodeDuration(item: FrameReader): { readonly at: number; readonly ms: number } {
+  return { at: decodeIndex(item), ms: item.uint() }
 }
 
 /** The traced checks: the index of the check and its span. */

@@ -67,6 +67,19 @@ export const FAIR: readonly Defect[] = [
         replace: 'UNKNOWN_MS_MAX = 0',
       },
     ],
+    scenarios: ['49-1112.json'],
+    invariant: 49,
+  },
+  {
+    name: 'waiting-makes-a-burst',
+    breaks: 'a check that has waited for a silent node counts from its decision',
+    edits: [
+      {
+        file: 'src/core/limiter/fair/delayed-check.ts',
+        find: 'nowMs - waitedMs',
+        replace: 'nowMs',
+      },
+    ],
     scenarios: [HONEST_SWARM],
     invariant: 49,
   },

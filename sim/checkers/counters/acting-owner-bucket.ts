@@ -65,6 +65,7 @@ function trueLevelOf(
   held: HeldKey,
 ): number | undefined {
   if (timeline.clocksDiffer || timeline.rulesDiffer || timeline.hasInflatedCounts) return undefined
+  if (timeline.mayCountEarlier(key.rule, held.limit)) return undefined
   if (mayBeEstimated(experiment, timeline, key, held)) return undefined
   if (held.mayHaveEvicted || opensOnFirstHit(held.limit.policy)) return undefined
   if (held.counts.some(({ node }) => timeline.wasSlow(node))) return undefined

@@ -47,7 +47,10 @@ function foldOracle(invariant: number, name: string, check: FoldCheck): Oracle {
         const heldKey = held[turn % Math.max(1, held.length)]
         const level = heldKey?.levelAt(heldKey.nowMs)
         if (key === undefined || heldKey === undefined || level === undefined) return
-        const isApplicable = !timeline.hasInflatedCounts && !timeline.rulesDiffer
+        const isApplicable =
+          !timeline.hasInflatedCounts &&
+          !timeline.rulesDiffer &&
+          !timeline.mayCountEarlier(key.rule, heldKey.limit)
         const events = isApplicable ? heldEvents(key, heldKey) : undefined
         judges(events !== undefined)
         const what = events && check(level, events)

@@ -52,7 +52,9 @@ function wrongCounts(
   heldKeys: readonly HeldKey[],
 ): string[] {
   return heldKeys.flatMap((held) => {
-    if (!judges(!held.mayHaveEvicted && !timeline.wasSlow(held.node))) return []
+    const hasOtherTimes =
+      timeline.wasSlow(held.node) || timeline.mayCountEarlier(key.rule, held.limit)
+    if (!judges(!held.mayHaveEvicted && !hasOtherTimes)) return []
     const self = currentActorOf(world, held.node)
     return [
       ...wrongAdmissions(timeline, key, self, held),

@@ -25,7 +25,9 @@ export const singleWriter: Oracle = {
             actorCounts.node === heldKey.node &&
             actorCounts.incarnation === currentActorOf(world, heldKey.node).incarnation
           const isHonest = isOwn || !timeline.hasInflatedCounts
-          if (!judges(isHonest && !timeline.wasSlow(actorCounts.node))) return []
+          const hasOtherTimes =
+            timeline.wasSlow(actorCounts.node) || timeline.mayCountEarlier(key.rule, heldKey.limit)
+          if (!judges(isHonest && !hasOtherTimes)) return []
           return describeExcess(key, heldKey, actorCounts, timeline) ?? []
         }),
       )

@@ -25,6 +25,8 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
       })
       if (rules.length === 0) return {}
       const uses = new Map<string, Use[]>()
+      /** How long a forward has waited, by its node and the time at which it was sent. */
+      const timeouts = new Map<string, number>()
       const ended = new Set<string>()
       const firstLimits = new Map<string, readonly LimitPolicy[]>()
       const onEntry = ({ key, atMs, cost, action = 'check', lease }: Admission) => {
@@ -36,6 +38,10 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
         onAdmission: onEntry,
         onLeaseIssued: onEntry,
         onAdjustment: onEntry,
+        onEvent(node, event) {
+          if (event.type === 'forward_result' && event.result === 'timeout')
+            timeouts.set(`${node} ${Math.floor(world.nowMs) - event.durationMs}`, event.durationMs)
+        },
         onRequest({ request }) {
           const limits = request.limits ?? rules.find(({ name }) => name === request.rule)?.limits
           const key = world.keyHashHex(request.rule, request.key)
@@ -52,7 +58,13 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
           )
           const isOther = changedMs > 0 || request.maxWaitMs !== undefined
           if (isOther || timeline.hasInflatedCounts || timeline.rulesDiffer) ended.add(key)
-          if (!judges(!ended.has(key)) || answer.allowed) return
+          if (!judges(!ended.has(key))) return
+          if (answer.allowed) {
+            const waitedMs = timeouts.get(`${node} ${Math.floor(requestedMs)}`)
+            if (waitedMs !== undefined && !limits.some(beginsWithAnswer))
+              moveBack(uses.get(key) ?? [], request.cost, requestedMs, waitedMs)
+            return
+          }
           // The ledger may get further admissions of the same turn.
           world.scheduleAt(answeredMs, () => {
             if (ended.has(key)) return
@@ -74,8 +86,21 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
 }
 
 interface Use {
-  readonly atMs: number
+  atMs: number
   readonly cost: number
+  isMoved?: true
+}
+
+/** A customer is not to blame for the time in which its check waits for a silent node. */
+function moveBack(uses: readonly Use[], cost: number, requestedMs: number, waitedMs: number): void {
+  const use = uses.findLast((one) => !one.isMoved && one.cost === cost)
+  if (use === undefined || use.atMs - waitedMs < requestedMs - 1) return
+  use.atMs -= waitedMs
+  use.isMoved = true
+}
+
+function beginsWithAnswer({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type === 'leaky-bucket' || algorithm?.type === 'concurrency'
 }
 
 /** A check was decided at `fromMs` or later. */

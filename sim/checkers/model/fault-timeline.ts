@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type Slicing, sliceAt } from '../../../crdt/sliced-counter.ts'
-import { type Experiment, READY_MS } from '../../engine/experiment.ts'
+import { type Experiment, isFair, READY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS, type Observer } from '../../engine/observer.ts'
@@ -10,6 +10,8 @@ import { type Simulation, START_MS } from '../../engine/simulation.ts'
  * A cluster is steady this long after the last disturbance. By then views, links and counts agree.
  */
 export const STEADY_AFTER_MS = 6_000
+/** The next node decides an unanswered check within this time, or not at all. */
+const FALLBACK_MS = 1_000
 
 /**
  * Records what disturbs a cluster: injected faults, and reactions that nodes report. All oracles of
@@ -23,6 +25,9 @@ export class FaultTimeline {
   /** Some nodes have other rules than the rest for a while. */
   readonly rulesDiffer: boolean
   readonly #world: Simulation
+  readonly #experiment: Experiment
+  /** The last time at which a check got no answer from another node. */
+  #unansweredMs = Number.NEGATIVE_INFINITY
   /** The last time at which a fault began or ended or a node reported a reaction. */
   #lastDisturbanceMs = Number.NEGATIVE_INFINITY
   /** The last time at which a fault began or ended. */
@@ -47,6 +52,7 @@ export class FaultTimeline {
 
   constructor(world: Simulation, experiment: Experiment) {
     this.#world = world
+    this.#experiment = experiment
     this.recoveryStartMs = START_MS + READY_MS + experiment.safetyMs
     const { clockOffsetsMs = [], faults } = experiment
     const hasDrift = 'clockDriftsPpm' in experiment
@@ -142,6 +148,15 @@ export class FaultTimeline {
     return this.#slowNodes.has(node)
   }
 
+  /**
+   * Whether these counts may contain a check that has waited for a silent node. Under `on_partition: fair` it
+   * counts from its arrival, but the ledger has the time of its decision.
+   */
+  mayCountEarlier(rule: string, { slices, sliceMs }: Slicing): boolean {
+    const keptMs = slices * sliceMs + FALLBACK_MS
+    return isFair(this.#experiment, rule) && this.#world.nowMs - this.#unansweredMs < keptMs
+  }
+
   /** Whether a node has claimed counts that are not true. */
   get hasInflatedCounts(): boolean {
     return this.#hasInflatedCounts
@@ -214,11 +229,13 @@ export class FaultTimeline {
       onEvent: (node, event) => {
         const { type } = event
         if (type === 'link' && !event.up) this.#recordLostLink(node)
+        const isUnanswered =
+          type === 'fallback' || (type === 'forward_result' && event.result !== 'answered')
+        if (isUnanswered) this.#unansweredMs = this.#world.nowMs
         const isDisturbance =
-          (type === 'forward_result' && event.result !== 'answered') ||
+          isUnanswered ||
           (type === 'link' && !event.up) ||
           (type === 'member' && event.state !== 'active') ||
-          type === 'fallback' ||
           type === 'ring_changed' ||
           type === 'breaker' ||
           type === 'rumour_refuted'

@@ -1,6 +1,7 @@
 import type { Replica } from '../../../cluster/replica.ts'
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import type { Decision } from '../limiter/decision.ts'
+import { admitDelayed } from '../limiter/fair/delayed-check.ts'
 import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { openAccount } from './account.ts'
@@ -43,9 +44,11 @@ export function decideKey(
   } else if (action === 'reset' || action === 'refund') node.heardRefusals.remove(keyId(key))
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
+  const waitedMs = state.isFair && modifiers === undefined ? check.waitedMs : undefined
   const decision =
     action === 'check'
       ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
+        (waitedMs ? admitDelayed(state, key, cost, waitedMs, nowMs) : undefined) ??
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)

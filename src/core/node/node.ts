@@ -468,7 +468,8 @@ export class Node {
     for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {
       this.#fallbacks.push('deadline')
       const decidedBy = this.#answerBuilder.fallbackDecidedBy()
-      answers.push({ id, answer: this.#decideHere({ ...check, askedMs: nowMs }, decidedBy) })
+      const overdue = { ...check, askedMs: nowMs, waitedMs: nowMs - check.askedMs }
+      answers.push({ id, answer: this.#decideHere(overdue, decidedBy) })
     }
     return answers
   }

@@ -21,6 +21,7 @@ export interface CountedCheck extends RemoteCheck {
   readonly modifiers: CheckModifiers | undefined
   readonly account: Account | undefined
   readonly atLimitForMs: number | undefined
+  readonly waitedMs?: number
 }
 
 /** No spread: copying an object and adding properties takes V8 some microseconds. */
@@ -60,6 +61,7 @@ export function toInFlightCheck(
     modifiers,
     account,
     atLimitForMs,
+    waitedMs: state.isFair && action === 'check' ? 0 : undefined,
     forwardedBy: undefined,
     triedNodes,
     deadline,

@@ -150,16 +150,18 @@ const check: fc.Arbitrary<ForwardedCheck> = fc
     ageMs: word,
     hops: fc.nat(HOPS_MAX),
     validForMs: fc.option(fc.nat(FORWARD_STALE_MS), { nil: undefined }),
+    waitedMs: fc.option(word, { nil: undefined }),
     atLimitForMs: fc.option(word, { nil: undefined }),
     requestedLeaseTokens: fc.option(fc.nat(LEASE_TOKENS_MAX), { nil: undefined }),
     trace: fc.option(trace, { nil: undefined }),
   })
-  .map(({ ageMs, atLimitForMs, validForMs, requestedLeaseTokens, trace, ...others }) => ({
+  .map(({ ageMs, waitedMs, atLimitForMs, validForMs, requestedLeaseTokens, trace, ...others }) => ({
     ...others,
     ...(others.hops === 0 && { hops: 1, isForHolder: true as const }),
     ...(others.action === 'undo' && { ageMs }),
     ...(requestedLeaseTokens !== undefined && { requestedLeaseTokens }),
     ...(atLimitForMs !== undefined && { atLimitForMs }),
+    ...(waitedMs !== undefined && { waitedMs }),
     ...(validForMs !== undefined && { validForMs }),
     ...(trace !== undefined && { trace }),
   }))

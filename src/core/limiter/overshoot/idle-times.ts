@@ -208,6 +208,15 @@ export class IdleTimes {
   }
 }
 
+/** The idle times of a key whose buckets have been empty since `sinceMs`. */
+export function idleSince(limits: readonly Limit[], sinceMs: number, nowMs: number): KeyIdleTimes {
+  return limits.map((limit) => {
+    const time = needsIdleTime(limit) ? new IdleTime(limit) : undefined
+    time?.import([0, nowMs - sinceMs], nowMs)
+    return time
+  })
+}
+
 function needsIdleTime({ drainPerMs, algorithm }: Limit): boolean {
   return drainPerMs > 0 || algorithm.opensOnFirstHit
 }

@@ -162,3 +162,18 @@ test('a key that has run into its rate can still use all of its quota', () => {
   cluster.load(key, 20, few)
   expect(cluster.admittedIn(20_000)).toBe(60)
 })
+
+test.for([
+  { name: 'a small bucket', limit: { ...bucket(100), burst: 5 } },
+  { name: 'a fixed window', limit: fixedWindow(50, 500) },
+  { name: 'a sliding window', limit: { ...bucket(100), algorithm: { type: 'sliding-window' } } },
+] as const)('checks that wait for silent nodes are no burst under $name', ({ limit }) => {
+  for (const beforeMs of [2_000, 2_350]) {
+    const { cluster, few, key } = fiveNodes([limit])
+    cluster.load(key, 90, few.slice(0, 1))
+    cluster.run(beforeMs)
+    cluster.cutOff(few)
+    cluster.run(3_000)
+    expect(cluster.refusals).toBe(0)
+  }
+})
