@@ -78,7 +78,7 @@ function missingCounts(
 }
 
 function describeMissing(
-  { world, experiment, model }: OracleContext,
+  { world, experiment, timeline, model }: OracleContext,
   { from, sinceMs, judgedFromMs }: GossipDuty,
   { rule: table, sliceMs, base }: CountsBlock,
   { hashHi, hashLo, limit, firstSlice, counts }: CountEntry,
@@ -91,6 +91,7 @@ function describeMissing(
   if (tableNameOf(key) !== table) return []
   const slicing = findTable(world.host(from).node.limiter, table)?.limits[limit]
   if (slicing === undefined || slicing.sliceMs !== sliceMs[limit]) return []
+  if (timeline.mayCountEarlier(rule, slicing)) return []
   const newest = sliceAt(slicing, world.host(from).nowMs)
   const firstSlices = [
     sliceAt(slicing, sinceMs),

@@ -61,8 +61,10 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
           if (!judges(!ended.has(key))) return
           if (answer.allowed) {
             const waitedMs = timeouts.get(`${node} ${Math.floor(requestedMs)}`)
-            if (waitedMs !== undefined && !limits.some(beginsWithAnswer))
-              moveBack(uses.get(key) ?? [], request.cost, requestedMs, waitedMs)
+            if (waitedMs === undefined || limits.some(beginsWithAnswer)) return
+            const used = uses.get(key) ?? []
+            moveBack(used, request.cost, requestedMs, waitedMs)
+            if (limits.some((limit) => exceedsWindow(limit, used, requestedMs))) ended.add(key)
             return
           }
           // The ledger may get further admissions of the same turn.
@@ -97,6 +99,14 @@ function moveBack(uses: readonly Use[], cost: number, requestedMs: number, waite
   if (use === undefined || use.atMs - waitedMs < requestedMs - 1) return
   use.atMs -= waitedMs
   use.isMoved = true
+}
+
+/** An exact limiter refuses a check without room in its window. A fallback may admit it in the next one. */
+function exceedsWindow(policy: LimitPolicy, uses: readonly Use[], atMs: number): boolean {
+  if (isDraining(policy)) return false
+  const startMs = windowStartMs(policy, atMs)
+  const inWindow = uses.filter((use) => windowStartMs(policy, use.atMs) === startMs)
+  return inWindow.reduce((sum, { cost }) => sum + cost, 0) > policy.burst
 }
 
 function beginsWithAnswer({ algorithm }: LimitPolicy): boolean {

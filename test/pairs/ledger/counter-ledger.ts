@@ -35,8 +35,6 @@ const PACE_TOKEN_MS = 70
 const PACE_SLACK_MS = 2_500
 /** Nodes know debts up to four bursts. */
 const USED_BURSTS_MAX = 3
-/** At most this part of a bucket refills within one slice of its counts. */
-const SLICE_BURSTS_MAX = 1 / 4
 
 /** What a key has used in one counter: its rule, a tier, or a region. */
 export class CounterLedger {
@@ -48,7 +46,6 @@ export class CounterLedger {
   /** After a refund to a key that is above its lowered limit, only the written limit is certain. */
   #isLoweringOpen = false
   #hadPermits = false
-  #isEstimated = false
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
@@ -99,7 +96,6 @@ export class CounterLedger {
           inherited: this.#history.max,
         }
       })
-    if (this.#isEstimated) this.mayEstimate()
     this.#usePace(this.#hasPace ? owed : 0, nowMs)
   }
 
@@ -250,16 +246,6 @@ export class CounterLedger {
   /** After a change, a limit may count all that any former one has counted. */
   mayRecount(): void {
     for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
-  }
-
-  /** A bucket may get the lowest level that its counts allow, as if all use was at the start of its slice. */
-  mayEstimate(): void {
-    this.#isEstimated = true
-    for (const meter of this.#meters.filter(({ limit }) => isBucket(limit))) {
-      const refill = Math.ceil(meter.burst * SLICE_BURSTS_MAX)
-      meter.min = Math.max(0, Math.min(meter.min, meter.burst + meter.owed) - refill)
-      meter.owed = Math.max(0, meter.owed - refill)
-    }
   }
 
   reset(): void {

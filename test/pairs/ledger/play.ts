@@ -176,7 +176,6 @@ class Play {
     await this.#cluster.pause(GOSSIP_MS)
     this.#cluster.setCut(node, isCut)
     if (isCut) this.#main.mayRecount()
-    this.#main.mayEstimate()
     // Allotments outlast a cut by some seconds.
     await this.#cluster.pause(this.#main.properties.regions ? 2.5 * NOTICE_MS : NOTICE_MS)
   }
@@ -258,7 +257,6 @@ class Play {
     const acted: Feature[] = [...accounts[0].features, 'envoy_quotas']
     this.features.push(accounts.length > 1 ? [...acted, 'several_rules'] : acted)
     for (const account of accounts) account.rule.charge(account, exactly(admitted))
-    this.#main.mayEstimate()
   }
 
   async #correct({ action, cost: wanted, node }: Correction): Promise<void> {

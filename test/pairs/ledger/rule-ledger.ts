@@ -110,13 +110,6 @@ export class RuleLedger {
 
   restart(): void {
     for (const counter of this.#counters.values()) counter.changeOwner()
-    this.mayEstimate()
-  }
-
-  /** Call it when the node that decides knows some use only from the counts of another node. */
-  mayEstimate(): void {
-    if (this.properties.on_partition !== 'fair') return
-    for (const counter of this.#counters.values()) counter.mayEstimate()
   }
 
   mayRecount(): void {

@@ -4,10 +4,12 @@ import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts
 import { countedSince } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
+import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { ELSEWHERE } from '../store/actor-table.ts'
+import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, ESTIMATED } from '../store/key-table.ts'
+import { ACTING, ALLOTTED, ESTIMATED, NO_ROW } from '../store/key-table.ts'
+import type { RuleState } from '../tables/rule-state.ts'
 
 /**
  * Counts give the level of a bucket only roughly. A key that steadily uses 95 % of its rate may have an empty
@@ -34,19 +36,24 @@ export function lowestLevel(store: KeyStore, row: number, index: number, nowMs: 
     debits,
     limit,
     nowMs,
-    firstStartMs(store, debits),
+    Math.min(nowMs, firstStartMs(store, debits)),
     credits,
     debts,
   )
   return Math.min(level, limit.debtUnitsMax)
 }
 
-/** No token was used before its process started. That is much later than the start of a slice of hours. */
+/**
+ * No token was used before its process started. That is much later than the start of a slice of hours. Use under
+ * other limits names no process, and is left out.
+ */
 function firstStartMs({ table, actors }: KeyStore, rows: readonly number[]): number {
   return rows.reduce((firstMs, row) => {
     const actor = table.actor(row)
-    if (actor === ELSEWHERE || actors.scope(actor).isSummary) return 0
-    return Math.min(firstMs, startOfIncarnation(actors.get(actor).incarnation))
+    if (actors.scope(actor).isSummary) return 0
+    const { incarnation } = actors.get(actor)
+    const isOfProcess = actor !== ELSEWHERE && incarnation > 0
+    return isOfProcess ? Math.min(firstMs, startOfIncarnation(incarnation)) : firstMs
   }, Number.POSITIVE_INFINITY)
 }
 
@@ -62,7 +69,8 @@ export function estimateBucket(
   nowMs: number,
 ): void {
   const { capacityUnits } = store.limits[index] as Limit
-  const assumed = store.refusedKeys?.has(row, nowMs) ? Math.min(highest, capacityUnits) : 0
+  const ifRefused = isWithinLimits(store, row, nowMs) ? 0 : Math.min(highest, capacityUnits)
+  const assumed = store.table.hasFlag(row, ALLOTTED) ? highest : ifRefused
   const level = Math.max(known, assumed, Math.min(highest, lowestLevel(store, row, index, nowMs)))
   if (level === store.level(row, index, nowMs)) return
   store.setLevel(row, index, level, nowMs)
@@ -78,6 +86,16 @@ export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number):
     store.setLevel(row, index, 0, nowMs)
     estimateBucket(store, row, index, { known: 0, highest }, nowMs)
   }
+}
+
+/** An Envoy refuses by itself, so no node sees when its key is at the limit. Such a key gets the highest levels. */
+export function markAllotted(state: RuleState, key: KeyHash, nowMs: number): void {
+  if (!state.isFair) return
+  const store = state.claim(key, nowMs)
+  const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
+  if (row === NO_ROW || store.table.hasFlag(row, ALLOTTED)) return
+  store.table.setFlag(row, ALLOTTED)
+  raiseEstimates(store, row, nowMs)
 }
 
 /** Call it when another node turns out to have refused the key. Estimated buckets get their highest levels. */

@@ -208,11 +208,13 @@ export class IdleTimes {
   }
 }
 
-/** The idle times of a key whose buckets have been empty since `sinceMs`. */
+/** The idle times of a key that has been unused since `sinceMs`. */
 export function idleSince(limits: readonly Limit[], sinceMs: number, nowMs: number): KeyIdleTimes {
   return limits.map((limit) => {
-    const time = needsIdleTime(limit) ? new IdleTime(limit) : undefined
-    time?.import([0, nowMs - sinceMs], nowMs)
+    if (!needsIdleTime(limit)) return undefined
+    const time = new IdleTime(limit)
+    time.import([0, nowMs - sinceMs], nowMs)
+    time.closedMs = sinceMs
     return time
   })
 }

@@ -42,6 +42,8 @@ export const QUEUED = 0x20_0000
 export const DEBT = 0x40_0000
 /** Another node has decided the key, so this one knows its levels only from the counts. */
 export const ESTIMATED = 0x80_0000
+/** Envoys have had quotas of the key, so several nodes count it even in a healthy cluster. */
+export const ALLOTTED = 0x100_0000
 
 /** A table reports its memory to V8 only when it uses more rows than this: see `knownMemory`. */
 const KNOWN_ROWS_MIN = 256

@@ -20,6 +20,7 @@ import {
   KEY_ALLOTMENTS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import { markAllotted } from '../../limiter/fair/fair-levels.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { leaseDurationMs } from '../../limiter/leasing.ts'
 import type { Limit } from '../../limiter/limit.ts'
@@ -241,6 +242,7 @@ export class AllotmentLedger {
       return NO_ALLOTMENT
     }
     const sideShare = limitShare(this.#replica, state, membership.self.id, nowMs)
+    markAllotted(state, key, nowMs)
     const left = tokensLeft(state, key, sideShare, nowMs)
     const isEnvoy = report.proxy !== NO_PROXY
     const { limits } = state.rule

@@ -1,4 +1,5 @@
 import type { CheckRequest } from '../../limiter/check.ts'
+import { markAllotted } from '../../limiter/fair/fair-levels.ts'
 import { adjustLowered } from '../../limiter/modifiers/lowered-limits.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { Node } from '../node.ts'
@@ -161,6 +162,7 @@ export class EnvoyQuota {
       count: ({ rule, key, percent }, cost, atMs) => {
         const state = limiter.rule(rule.name)
         if (state === undefined) return
+        markAllotted(state, key, atMs)
         adjustLowered(state, 'penalise', key, { cost }, percent, atMs)
         this.#events.onCount?.(rule.name, cost)
       },
