@@ -1,1 +1,11 @@
-../../rules.yaml
+# Old and new pods read these rules during an upgrade, so the previous release must accept them.
+version: 1
+rules:
+  # 100 tokens a second, at most 100 at once.
+  - name: demo
+    limits: [{ rate: 100/s, burst: 100 }]
+    # If a rule tolerates a few extra requests, this saves most checks the wait for another node:
+    # overshoot: 1/node
+  # Five tries, then one every twelve seconds.
+  - name: login
+    limits: [{ rate: 5/m, burst: 5 }]
