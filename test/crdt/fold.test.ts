@@ -258,7 +258,8 @@ describe('the property that a fold is never below the true level', () => {
 })
 
 describe('the lowest fold', () => {
-  const lowestOf = (history: History) => lowestFold(countersOf(history), ACTORS, history.limit, history.nowMs)
+  const lowestOf = (history: History) =>
+    lowestFold(countersOf(history), ACTORS, history.limit, history.nowMs)
 
   it('is never above the true level', () => {
     const isSafe = (history: History) => lowestOf(history) <= trueLevel(history)

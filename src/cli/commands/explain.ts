@@ -229,8 +229,8 @@ function decisionLines(answer: ExplainedAnswer): string[] {
 
 function partitionText({ policy, weights, weight }: PartitionInspection): string {
   const percent = Math.round(100 * weight)
-  const when = policy === 'fair' ? ' once the key has run into them, and all until then' : ''
-  return `network split: this side may use ${percent} % of the limits${when} (${policy}, by ${weights})`
+  const which = policy === 'fair' ? ' for a key that was refused, and all for other keys' : ''
+  return `network split: this side may use ${percent} % of the limits${which} (${policy}, by ${weights})`
 }
 
 interface ExplainedAnswer {

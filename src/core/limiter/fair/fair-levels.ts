@@ -4,12 +4,10 @@ import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts
 import { countedSince } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
-import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
-import { ELSEWHERE, SELF } from '../store/actor-table.ts'
+import { ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, ALLOTTED, ESTIMATED, NO_ROW } from '../store/key-table.ts'
-import type { RuleState } from '../tables/rule-state.ts'
+import { ACTING, ALLOTTED, ESTIMATED } from '../store/key-table.ts'
 
 /**
  * Counts give the level of a bucket only roughly. A key that steadily uses 95 % of its rate may have an empty
@@ -86,16 +84,6 @@ export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number):
     store.setLevel(row, index, 0, nowMs)
     estimateBucket(store, row, index, { known: 0, highest }, nowMs)
   }
-}
-
-/** An Envoy refuses by itself, so no node sees when its key is at the limit. Such a key gets the highest levels. */
-export function markAllotted(state: RuleState, key: KeyHash, nowMs: number): void {
-  if (!state.isFair) return
-  const store = state.claim(key, nowMs)
-  const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
-  if (row === NO_ROW || store.table.hasFlag(row, ALLOTTED)) return
-  store.table.setFlag(row, ALLOTTED)
-  raiseEstimates(store, row, nowMs)
 }
 
 /** Call it when another node turns out to have refused the key. Estimated buckets get their highest levels. */

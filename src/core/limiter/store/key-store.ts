@@ -16,6 +16,7 @@ import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
+import { removeExtraCharges } from './extra-charges.ts'
 import type { IssuedLeases } from './issued-leases.ts'
 import type { KeyMemory, KeyShare } from './key-memory.ts'
 import {
@@ -31,7 +32,6 @@ import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
 import type { OverfilledKeys } from './overfilled-keys.ts'
 import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
-import { removeExtraCharges } from './share-end.ts'
 
 /**
  * Everything that one rule stores about its keys: for each key and limit a bucket (the exact level

@@ -1,30 +1,7 @@
-import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { countedLevel } from '../algorithms/counted-level.ts'
-import type { Limit } from '../algorithms/limit-algorithm.ts'
-import { ELSEWHERE } from './actor-table.ts'
 import type { KeyStore } from './key-store.ts'
-import { NO_ROW } from './key-table.ts'
 
-// The ways in which the partition share of a key ends. Usually, the first check after the split ends it.
-
-/** Lowers each level to that of the counts. */
-export function removeExtraCharges(store: KeyStore, key: number, nowMs: number): void {
-  for (let index = 0; index < store.limits.length; index++) {
-    const counted = countedWithCopies(store, key, index, nowMs)
-    store.setLevel(key, index, Math.min(store.level(key, index, nowMs), counted), nowMs)
-  }
-}
-
-/** A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts. */
-function countedWithCopies(store: KeyStore, key: number, index: number, nowMs: number): number {
-  const limit = store.limits[index] as Limit
-  const row = limit.drainPerMs > 0 ? store.table.findActorRow(key, ELSEWHERE) : NO_ROW
-  if (row === NO_ROW) return countedLevel(limit, store, key, index, nowMs)
-  const counters = store.counters[index] as SlicedCounters
-  const first = oldestLive(limit, sliceAt(limit, nowMs))
-  const tokens = Array.from({ length: limit.slices }, (_, at) => counters.count(row, first + at))
-  return store.replicatedLevel(key, index, nowMs, { first, tokens, owed: [...tokens] })
-}
+// A key's partition share usually ends with the first check after the split. These are the other ways.
 
 /**
  * This side has got the whole limit: removes the extra charges of windows, which would last until the

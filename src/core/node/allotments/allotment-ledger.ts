@@ -20,12 +20,12 @@ import {
   KEY_ALLOTMENTS_MAX,
 } from '../../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { markAllotted } from '../../limiter/fair/fair-levels.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { leaseDurationMs } from '../../limiter/leasing.ts'
 import type { Limit } from '../../limiter/limit.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { markAllotted } from '../fair/fair-share.ts'
 import { decideWithShare, type LimitShare, limitShare } from '../limit-share.ts'
 import { sumOf, targetShare } from './division.ts'
 import {

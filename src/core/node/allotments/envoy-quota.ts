@@ -1,7 +1,7 @@
 import type { CheckRequest } from '../../limiter/check.ts'
-import { markAllotted } from '../../limiter/fair/fair-levels.ts'
 import { adjustLowered } from '../../limiter/modifiers/lowered-limits.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { markAllotted } from '../fair/fair-share.ts'
 import type { Node } from '../node.ts'
 import { EnvoyAllotment, type EnvoyAllotmentEvents, REPORT_MS } from './envoy-allotment.ts'
 import { type Assignment, EnvoyBucket } from './envoy-bucket.ts'

@@ -9,7 +9,7 @@ import { isWithinLimits, raiseEstimates } from '../../limiter/fair/fair-levels.t
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
-import { ACTING, ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
+import { ACTING, ALLOTTED, ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 
 /**
@@ -75,4 +75,14 @@ export function recordDecision(
     // A key that uses its share keeps it until its bucket is empty.
     refusedKeys.set(row, Math.max(refusedKeys.recoveryMs(row), nowMs + decision.resetMs))
   }
+}
+
+/** An Envoy refuses by itself, so no node sees when its key is at the limit. Such a key gets the highest levels. */
+export function markAllotted(state: RuleState, key: KeyHash, nowMs: number): void {
+  if (!state.isFair) return
+  const store = state.claim(key, nowMs)
+  const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
+  if (row === NO_ROW || store.table.hasFlag(row, ALLOTTED)) return
+  store.table.setFlag(row, ALLOTTED)
+  raiseEstimates(store, row, nowMs)
 }
