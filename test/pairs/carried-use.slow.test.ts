@@ -456,3 +456,40 @@ test('a refund returns in full to a slow limit, although a fast one has other to
   ]
   expect(await differences('key-798', TIERS, [slow(240)], steps, 905_003_926)).toEqual([])
 })
+
+test('a settlement adds its excess to the use under an override that has ended', async () => {
+  const wrong = await differences(
+    'key-18',
+    TIERS,
+    [slow(60)],
+    [
+      { action: 'reserve', node: 2, cost: 1 },
+      { action: 'set key', node: 0, limits: [slow(120)] },
+      { action: 'check', node: 1, cost: 39 },
+      { action: 'set key', node: 0 },
+      { action: 'settle', node: 1, cost: 5 },
+    ],
+  )
+  expect(wrong).toEqual([])
+})
+
+test.each([0, 1, 2])(
+  '`used` has the debt of another tier while node %i is cut off',
+  async (node) => {
+    const wrong = await differences(
+      'key-629',
+      { ...TIERS, tiers_count: 'together' },
+      [slow(480)],
+      [
+        { action: 'check', node: 0, cost: 160 },
+        { action: 'file', limits: [slow(360)] },
+        { action: 'check', node: 0, cost: 100 },
+        { action: 'tier', tier: 'pro' },
+        { action: 'penalty', node: 1, cost: 140 },
+        { action: 'tier', tier: 'free' },
+        { action: 'check', node, cost: 1, asksUsage: true, cut: node },
+      ],
+    )
+    expect(wrong).toEqual([])
+  },
+)

@@ -9,12 +9,12 @@ import {
   findPeriod,
   hasBillingDay,
 } from './algorithms/billing-window.ts'
-import { countedLevel } from './algorithms/counted-level.ts'
 import { neededMs } from './changes/source-limit.ts'
 import { type TableRow, usedElsewhere } from './changes/use-elsewhere.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { Limit } from './limit.ts'
 import { netCountHere } from './store/credit.ts'
+import { countedWithCopies } from './store/extra-charges.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
 import type { RuleState } from './tables/rule-state.ts'
@@ -52,7 +52,7 @@ export function usageOf(
 export function unitsInUse(store: KeyStore, row: number, index: number, nowMs: number): number {
   const level = store.level(row, index, nowMs)
   if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return level
-  return Math.min(level, countedLevel(store.limits[index] as Limit, store, row, index, nowMs))
+  return Math.min(level, countedWithCopies(store, row, index, nowMs))
 }
 
 /**

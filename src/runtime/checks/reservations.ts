@@ -295,6 +295,9 @@ export class Reservations {
     const isSameCounter =
       present?.type === 'counted' && present.request.rule === ruleOfLimitsName(reserved)
     const rule = (isSameCounter ? this.#counterOf(present) : undefined) ?? reserved
+    // Another counter may have counted the key meanwhile. If that use came later, it would hide the excess.
+    const carrying = isSameCounter && this.#driver.carryUse(present.request)
+    if (carrying instanceof Promise) await carrying
 
     const counted = { ...tokens, rule }
     // Its present limits determine whether only permits return.

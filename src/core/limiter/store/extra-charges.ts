@@ -27,7 +27,12 @@ export function removeExtraCharges(store: Levels, key: number, nowMs: number): v
 }
 
 /** A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts. */
-function countedWithCopies(store: Levels, key: number, index: number, nowMs: number): number {
+export function countedWithCopies(
+  store: Levels,
+  key: number,
+  index: number,
+  nowMs: number,
+): number {
   const limit = store.limits[index] as Limit
   const row = limit.drainPerMs > 0 ? store.table.findActorRow(key, ELSEWHERE) : NO_ROW
   if (row === NO_ROW) return countedLevel(limit, store, key, index, nowMs)
