@@ -7,8 +7,8 @@ import { reserve } from '../store/key-table.ts'
  * its limit would seem to recover. A refusal without a share therefore counts for this much longer.
  */
 export const UNNOTICED_MS = 3_000
-/** A small bucket is empty between two checks of a flood, so that is no sign of recovery yet. */
-const RECOVERY_MS_MIN = 1_000
+/** A small bucket can refill while a flood happens to reach only the other side, so that is no recovery yet. */
+const RECOVERY_MS_MIN = 2_000
 /** A longer window is a quota. */
 const SHORT_WINDOW_MS = 60_000
 

@@ -23,6 +23,8 @@ function nearTokens({ store, shownIndex, costMax, rule }: RuleState, index: numb
 /** Whether a key that this node decides by `store` is near one of its limits. */
 export function isNear(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): boolean {
   const row = store.table.find(key.hi, key.lo)
+  // Other nodes would admit it by the whole limit, and its owner would take the silence for a recovery.
+  if (state.isFair && store.partitionMultiplier(row) > 1) return true
   return state.rule.limits.some((_, index) => {
     const { tokenUnits } = store.limits[index] as Limit
     return leavesLittle(state, index, store.level(row, index, nowMs) / tokenUnits)
