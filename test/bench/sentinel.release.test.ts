@@ -167,7 +167,7 @@ test('the table has the medians of each limiter', () => {
     '| situation | what is counted | Redis | Weir |',
     '| --- | --- | ---: | ---: |',
     '| no fault | processor time at 300 checks/s, % of a core | 3.0 | 50.0 |',
-    '|  | failed, excess or wrongly refused checks | 0 | 15 |',
+    '|  | checks: failed, excess, wrongly refused | 0, 0, 0 | 5, 3, 7 |',
     '| a kill | failed checks, of 3,000 | 1,200 in 2.4 s | 0 |',
     '|  | admitted above the limit: rate, quota | 0, 0 | 1, 2 |',
     '|  | honest checks refused: rate, quota | 0, 0 | 3, 4 |',

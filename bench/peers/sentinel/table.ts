@@ -31,7 +31,7 @@ export function sentinelTable({ limiters, costs, healthy, phases }: Findings): s
       `processor time at ${wholeText(perSecond)} checks/s, % of a core`,
       ...coreShares.map((shares) => (100 * median(shares)).toFixed(1)),
     ]),
-    ['failed, excess or wrongly refused checks', ...healthy.map(totalText)],
+    ['checks: failed, excess, wrongly refused', ...healthy.map(totalText)],
   ]
   const rows = [
     ...titled('no fault', healthyRows),
@@ -66,11 +66,13 @@ function failedText(runs: readonly Errors[]): string {
 }
 
 function totalText(rounds: readonly Errors[]): string {
-  const counts = rounds.map(
-    ({ failed, excess, refused }) =>
-      failed + excess.rate + excess.quota + refused.rate + refused.quota,
-  )
-  return wholeText(counts.reduce((sum, count) => sum + count, 0))
+  const total = (countOf: (errors: Errors) => number) =>
+    wholeText(rounds.reduce((sum, errors) => sum + countOf(errors), 0))
+  return [
+    total(({ failed }) => failed),
+    total(({ excess }) => excess.rate + excess.quota),
+    total(({ refused }) => refused.rate + refused.quota),
+  ].join(', ')
 }
 
 function wholeText(count: number): string {
