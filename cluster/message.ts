@@ -86,6 +86,15 @@ export interface GossipMessage extends Heartbeat {
   readonly sequence: number
   readonly members: readonly MemberRecord[]
   readonly counts: Counts
+  readonly refusedKeys?: readonly RefusedKey[] | undefined
+}
+
+/** For `on_partition: fair`: the sender has refused this key, which counts as being at its limit for `forMs`. */
+export interface RefusedKey {
+  readonly id: number
+  /** Fingerprint of the key's limits. */
+  readonly limitsId: number
+  readonly forMs: number
 }
 
 /**

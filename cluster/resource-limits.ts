@@ -495,3 +495,5 @@ export const FRAME_PAUSE_NUMBERS_MAX = 512
 export const PEER_REPORTS_MAX = 2_048
 /** The near keys of all owners together. Each node has a copy of them. */
 export const NEAR_KEYS_MAX = 262_144
+/** Refused keys in one gossip frame. A flood that does not fit is refused again, and goes with a later frame. */
+export const FRAME_REFUSED_KEYS_MAX = 128

@@ -6,6 +6,7 @@ import {
   MEMBER_STATES,
   type MemberRecord,
   type Message,
+  type RefusedKey,
   SYNC_STATES,
   type SyncState,
 } from '../message.ts'
@@ -14,6 +15,7 @@ import {
   FRAME_BYTES_MAX,
   FRAME_CHECKS_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_REFUSED_KEYS_MAX,
   MEMBER_ADDRESSES_MAX,
   MEMBERS_MAX,
   MESSAGE_RULES_MAX,
@@ -156,7 +158,13 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
   switch (message.type) {
     case 'gossip': {
       const { incarnation, sequence, sentMs, view, members, counts, weightReport } = message
-      const more = weightReport === undefined ? [] : [encodeWeightReport(weightReport)]
+      const report = weightReport === undefined ? null : encodeWeightReport(weightReport)
+      const refused = message.refusedKeys?.flatMap(({ id, limitsId, forMs }) => [
+        id,
+        limitsId,
+        forMs,
+      ])
+      const more = refused === undefined ? withOptionalField([], report ?? []) : [report, refused]
       const head = [version, kind, incarnation, sequence, sentMs, view]
       return [...head, members.map(encodeMember), encodeCounts(counts, sender), ...more]
     }
@@ -254,6 +262,10 @@ function withOptionalField(fields: unknown[], more: readonly unknown[]): unknown
   return more.length === 0 ? fields : [...fields, more]
 }
 
+function decodeRefusedKey(item: FrameReader): RefusedKey {
+  return { id: item.uint(), limitsId: item.uint32(), forMs: item.uint() }
+}
+
 function readMessage(frame: FrameReader, sender: NodeId | undefined): Message {
   const kind = MESSAGE_KINDS[frame.uint(MESSAGE_KINDS.length - 1)] as (typeof MESSAGE_KINDS)[number]
   return decodeFields(kind, frame, (item) => decodeCounts(item, sender))
@@ -275,6 +287,9 @@ function decodeFields(
         members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
         counts: frame.nested(decodeSenderCounts),
         weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
+        refusedKeys: frame.optional((item) =>
+          item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey),
+        ),
       }
     case 'membership-sync':
       return {

@@ -52,7 +52,8 @@ export function decideKey(
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
-  if (state.isFair) recordDecision(state, key, action, decision, share.limit, nowMs)
+  if (state.isFair)
+    recordDecision(node.heardRefusals.gossip, state, key, action, decision, share.limit, nowMs)
   overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
   return decision
 }

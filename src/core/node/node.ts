@@ -433,7 +433,8 @@ export class Node {
     this.allotments.flush(nowMs)
     const effects = this.#replica.takeEffects(nowMs)
     const { completedChecks } = effects
-    const messages = this.overshoot.sync.addMessages(effects.messages, nowMs)
+    const withRefusals = this.heardRefusals.gossip.addTo(effects.messages, nowMs)
+    const messages = this.overshoot.sync.addMessages(withRefusals, nowMs)
     const answers =
       completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
         ? NO_NODE_EFFECTS.answers
@@ -538,6 +539,7 @@ export class Node {
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     // The peer may have other limits from now on.
     if (message.type === 'settings') this.#remoteDecisions.clear(nowMs)
+    if (message.type === 'gossip') this.heardRefusals.onGossip(message, nowMs)
     this.#replica.receive(from, message, nowMs)
     this.overshoot.sync.receive(from, message, nowMs)
   }

@@ -20,6 +20,7 @@ import {
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
+  FRAME_REFUSED_KEYS_MAX,
   FRAME_RULE_NAMES_LENGTH_MAX,
   FRAME_RUMOURS_MAX,
   FRAME_TRACES_MAX,
@@ -203,6 +204,11 @@ const largest: readonly Message[] = [
     view: WORD_MAX,
     members: members(1 + FRAME_RUMOURS_MAX),
     counts: counts(),
+    refusedKeys: Array(FRAME_REFUSED_KEYS_MAX).fill({
+      id: INTEGER_MAX,
+      limitsId: WORD_MAX,
+      forMs: INTEGER_MAX,
+    }),
   },
   {
     type: 'heartbeat',

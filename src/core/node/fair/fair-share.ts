@@ -7,10 +7,11 @@ import { type PartitionLimit, UNPARTITIONED } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { isWithinLimits, raiseEstimates } from '../../limiter/fair/fair-levels.ts'
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
-import type { KeyHash } from '../../limiter/key-hash.ts'
+import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
 import { ACTING, ALLOTTED, ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import type { RefusalGossip } from './refusal-gossip.ts'
 
 /**
  * `on_partition: fair` at the node that decides: a key has its whole limit on each side of a split, until it is
@@ -50,6 +51,7 @@ export function adoptRefusal(
 
 /** Call it after each decision, also in a healthy cluster: a split may begin before the key has recovered. */
 export function recordDecision(
+  gossip: RefusalGossip,
   state: RuleState,
   key: KeyHash,
   action: Action,
@@ -65,7 +67,9 @@ export function recordDecision(
   const row = store.table.find(key.hi, key.lo)
   if (isRefusal) {
     const recoveryMs = recoveryMsOf(store.limits, decision, nowMs)
-    if (recoveryMs !== undefined) refusedKeys.set(row, recoveryMs + (isSplit ? 0 : UNNOTICED_MS))
+    if (recoveryMs === undefined) return
+    refusedKeys.set(row, recoveryMs + (isSplit ? 0 : UNNOTICED_MS))
+    gossip.add(keyId(key), state.limitsId, refusedKeys.recoveryMs(row))
     return
   }
   if (!refusedKeys.has(row, nowMs)) return

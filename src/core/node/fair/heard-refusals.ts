@@ -1,3 +1,4 @@
+import type { GossipMessage } from '../../../../cluster/message.ts'
 import type { OvershootSyncMessage } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
@@ -5,6 +6,7 @@ import { USED_UP_MS_MIN, type UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limit } from '../../limiter/limit.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { RefusalGossip } from './refusal-gossip.ts'
 
 /** A time that does not apply is 0. */
 interface KeyAtLimit extends UsedUp {
@@ -14,13 +16,24 @@ interface KeyAtLimit extends UsedUp {
 const GENERATION_KEYS_MAX = 32_768
 
 /**
- * For `on_partition: fair`: the keys that other nodes have found at their limit, from their replies and their
+ * For `on_partition: fair`: the keys that other nodes have found at their limit, from their replies, gossip and
  * lists of near keys. Counts do not show that, and after a fault a side may not even have a copy of them.
  */
 export class HeardRefusals {
+  /** What other nodes will hear from this one. */
+  readonly gossip = new RefusalGossip()
   /** By `keyId`. */
   #recent = new Map<number, KeyAtLimit>()
   #older = new Map<number, KeyAtLimit>()
+
+  onGossip({ refusedKeys }: GossipMessage, nowMs: number): void {
+    if (refusedKeys === undefined) return
+    for (const { id, limitsId, forMs } of refusedKeys) {
+      const known = this.#get(id)
+      const { limit = 0, untilMs = 0 } = known?.limitsId === limitsId ? known : {}
+      this.#add(id, { limitsId, limit, untilMs, recoveryMs: nowMs + forMs })
+    }
+  }
 
   /** An owner has sent changes of its list. `sentMs` is by this node's clock. */
   onList({ nearKeys, farKeys, usedUpKeys = [] }: OvershootSyncMessage, sentMs: number): void {
@@ -62,6 +75,7 @@ export class HeardRefusals {
   remove(id: number): void {
     this.#recent.delete(id)
     this.#older.delete(id)
+    this.gossip.remove(id)
   }
 
   /** The refusal of a key that is still used up. Permits are left out, because they can return at any time. */

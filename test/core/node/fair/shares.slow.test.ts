@@ -53,7 +53,7 @@ test('a flood that begins in a split gets the share, and the whole limit when it
     reason: 'partition_share',
     weight: 0.4,
   })
-  cluster.run(1_100)
+  cluster.run(2_100)
   cluster.load(key, 19, few)
   expect(cluster.run(5_000).filter(({ answer }) => !answer.allowed)).toEqual([])
 })
@@ -176,4 +176,23 @@ test.for([
     cluster.run(3_000)
     expect(cluster.refusals).toBe(0)
   }
+})
+
+test('gossip tells the other side of a flood that has asked only its owner', () => {
+  const { cluster, few, key } = fiveNodes([bucket(20)])
+  cluster.load(key, 50, [cluster.world.ownerOf('api', key)], 3_000)
+  cluster.run(3_000)
+  cluster.cutOff(few)
+  cluster.load(key, 18, few)
+  cluster.run(3_000)
+  expect(cluster.admittedIn(10_000)).toBeCloseTo(80, -1)
+})
+
+test('a flood keeps its share while it misses a side for a second', () => {
+  const { cluster, few, key } = fiveNodes([bucket(10)], PER_NODE)
+  cluster.cutOff(few)
+  cluster.load(key, 50, few, 6_000)
+  cluster.run(7_200)
+  cluster.load(key, 8, few)
+  expect(cluster.admittedIn(10_000)).toBeLessThan(50)
 })
