@@ -136,6 +136,7 @@ async function runFault(machines: Machines, fault: Fault, timeline: Timeline): P
   const routed = [...rateCustomers(keys.rate, 1), ...quotaCustomers(keys.quota, timeline)]
   const customers = [...routed, ...stickyCustomers(keys, routed)]
   const { leadInMs } = timeline
+  await warmUp(deployments, customers, leadInMs)
   const healMs = leadInMs + timeline.faultMs
   const endMs = fault === 'split' ? healMs + timeline.healedMs : healMs
   // The application on a silent machine is gone, too.
@@ -159,6 +160,17 @@ async function runFault(machines: Machines, fault: Fault, timeline: Timeline): P
   return records.map((own) =>
     startsMs.map((fromMs, at) => errorsIn(customers, own, fromMs, startsMs[at + 1] ?? endMs)),
   )
+}
+
+/** New processes are slow, and all of them together would overload a small machine when the load begins. */
+async function warmUp(
+  deployments: readonly Deployment[],
+  customers: readonly Customer[],
+  durationMs: number,
+): Promise<void> {
+  const others = customers.map((customer) => ({ ...customer, key: `warm-up ${customer.key}` }))
+  const startMs = sharedNowMs() + NOTICE_MS
+  await Promise.all(deployments.map((one) => sendLoad(one, others, startMs, () => durationMs)))
 }
 
 /** Figures would describe another fault if a further server had ended. */
