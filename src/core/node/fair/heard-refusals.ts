@@ -11,8 +11,12 @@ import { RefusalGossip } from './refusal-gossip.ts'
 /** A time that does not apply is 0. */
 interface KeyAtLimit extends UsedUp {
   readonly recoveryMs: number
+  /** When replies began to refuse the key, if it has not recovered since. */
+  readonly sinceMs?: number
 }
 
+/** A key that has been refused again and again for this long has not recovered after a shorter pause. */
+const FLOOD_MS = 10_000
 const GENERATION_KEYS_MAX = 32_768
 
 /**
@@ -30,8 +34,10 @@ export class HeardRefusals {
     if (refusedKeys === undefined) return
     for (const { id, limitsId, forMs } of refusedKeys) {
       const known = this.#get(id)
-      const { limit = 0, untilMs = 0 } = known?.limitsId === limitsId ? known : {}
-      this.#add(id, { limitsId, limit, untilMs, recoveryMs: nowMs + forMs })
+      const isCurrent =
+        known?.limitsId === limitsId && nowMs < Math.max(known.recoveryMs, known.untilMs)
+      const entry = isCurrent ? known : { limitsId, limit: 0, untilMs: 0, recoveryMs: 0 }
+      this.#add(id, { ...entry, recoveryMs: Math.max(entry.recoveryMs, nowMs + forMs) })
     }
   }
 
@@ -53,11 +59,15 @@ export class HeardRefusals {
     const recoveryMs = recoveryMsOf(state.store.limits, decision, askedMs)
     if (recoveryMs === undefined) return
     const isUsedUp = reason === 'over_limit' && cost <= 1 && retryAfterMs >= USED_UP_MS_MIN
+    const known = this.#get(keyId(key))
+    const sinceMs = (known && askedMs < known.recoveryMs ? known.sinceMs : undefined) ?? askedMs
+    const isFlood = reason === 'over_limit' && askedMs - sinceMs >= FLOOD_MS
     this.#add(keyId(key), {
+      sinceMs,
       limitsId: state.limitsId,
       limit,
       untilMs: isUsedUp ? askedMs + retryAfterMs : 0,
-      recoveryMs: recoveryMs + UNNOTICED_MS,
+      recoveryMs: recoveryMs + (isFlood ? FLOOD_MS : UNNOTICED_MS),
     })
   }
 

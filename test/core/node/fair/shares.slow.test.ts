@@ -196,3 +196,19 @@ test('a flood keeps its share while it misses a side for a second', () => {
   cluster.load(key, 8, few)
   expect(cluster.admittedIn(10_000)).toBeLessThan(50)
 })
+
+test.for([
+  { floodMs: 3_000, admitted: 80 },
+  { floodMs: 15_000, admitted: 40 },
+])(
+  'a split begins 6 s after a flood of $floodMs ms: $admitted of 80 checks pass',
+  ({ floodMs, admitted }) => {
+    const { cluster, few, key } = fiveNodes([bucket(10)])
+    cluster.load(key, 50, few, floodMs)
+    cluster.run(floodMs + 6_000)
+    cluster.cutOff(few)
+    cluster.load(key, 8, few)
+    cluster.run(5_000)
+    expect(cluster.admittedIn(10_000)).toBeCloseTo(admitted, -1)
+  },
+)
