@@ -26,10 +26,12 @@ function valueAt(path: string): unknown {
   return path.split('.').reduce((value, name) => value?.[name], values)
 }
 
-test('the files of the chart are links to those that others use, too', () => {
+test('the files of the chart are links to those that others use, except for its rules', () => {
   const files = readdirSync(join(CHART, 'files')).map((name) => join(CHART, 'files', name))
   expect(files.length).toBeGreaterThan(0)
-  expect(files.filter((file) => !lstatSync(file).isSymbolicLink() || !existsSync(file))).toEqual([])
+  const own = files.filter((file) => !lstatSync(file).isSymbolicLink() || !existsSync(file))
+  // Pods of the previous release read the default rules during an upgrade.
+  expect(own).toEqual([join(CHART, 'files', 'rules.yaml')])
   const used = Array.from(templates.matchAll(/Files\.Get "([^"]+)"/g), ([, path = '']) => path)
   expect(new Set(used.map((path) => join(CHART, path)))).toEqual(new Set(files))
 })
