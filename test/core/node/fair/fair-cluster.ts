@@ -32,7 +32,7 @@ export class FairCluster {
     this.world.runFor(nodes > 8 ? 16_000 : 4_000)
   }
 
-  /** A key that one of these nodes owns. */
+  /** Finds a key whose owner is in `owners`. */
   keyAt(owners: readonly NodeId[], name = 'key'): string {
     for (let number = 0; ; number++)
       if (owners.includes(this.world.ownerOf('api', `${name} ${number}`)))
