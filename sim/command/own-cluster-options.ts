@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CommandError } from '../../src/base/terminal/exit-code.ts'
 import { formatNumber } from '../charts/format-number.ts'
+import { otherChecksPerRun } from '../studies/forecast/demand.ts'
 import {
   type Demand,
   EXAMPLE_RULE,
@@ -14,6 +15,7 @@ import {
   type OwnFleet,
   type OwnRule,
 } from '../studies/forecast/own-cluster.ts'
+import { BUSY_KEYS_PER_NODE_PER_S } from '../studies/other-keys.ts'
 import type { Forecast } from '../studies/study.ts'
 
 /** The options that describe the user's cluster. */
@@ -29,6 +31,7 @@ export interface OwnClusterFlags {
   readonly loss?: number
   readonly demand?: Demand
   readonly log?: string
+  readonly keys?: number
   readonly cpu?: number
   readonly deploy?: number
   readonly checks?: number
@@ -64,6 +67,7 @@ const HEARTBEATS_MAX = 20_000_000
 const SEEDS_MAX = 1_000
 const DEFAULT_FLEET = { deployedShare: 0.25, checksPerS: 100 }
 const MILLICORES_MIN = 20
+const BUSY_KEYS_TEXT = `${BUSY_KEYS_PER_NODE_PER_S}/s for each node`
 
 export function addOwnClusterOptions(
   command: Command,
@@ -95,9 +99,15 @@ export function addOwnClusterOptions(
       .argParser(parseDemand)
       .conflicts('log'),
     new Option('--log <file>', 'take the demand from the busiest period of this access log'),
+    keysOption(playsFleets ? `${BUSY_KEYS_TEXT}, or none with --log` : 'none'),
   ]
   for (const option of [...options, ...(playsFleets ? fleetOptions() : [])])
     if (!isHealthy || option.name() !== 'split') command.addOption(option)
+}
+
+export function keysOption(byDefault = BUSY_KEYS_TEXT): Option {
+  const description = `new keys that send one request each, such as 1000/s (default: ${byDefault})`
+  return new Option('--keys <rate>', description).argParser(parseChecks)
 }
 
 /** Each of them makes the forecast one of a deployment. */
@@ -115,7 +125,7 @@ function fleetOptions(): Option[] {
       'checks of all customers in a deployment (default: 100/s)',
     ).argParser(parseChecks),
   ]
-  return options.map((option) => option.conflicts(['split', 'for', 'demand', 'log']))
+  return options.map((option) => option.conflicts(['split', 'for', 'demand', 'log', 'keys']))
 }
 
 function fleetOf({ cpu, deploy, checks }: OwnClusterFlags): OwnFleet | undefined {
@@ -126,8 +136,20 @@ function fleetOf({ cpu, deploy, checks }: OwnClusterFlags): OwnFleet | undefined
 
 /** Whether the user has described a cluster. `--nodes` alone only sets the size of the examples. */
 export function describesCluster(flags: OwnClusterFlags): boolean {
-  const { rules, rule, tier, split, latency, loss, demand, log } = flags
-  const values = [rules, rule, tier, split, flags.for, latency, loss, demand, log, fleetOf(flags)]
+  const { rules, rule, tier, split, latency, loss, demand, log, keys } = flags
+  const values = [
+    rules,
+    rule,
+    tier,
+    split,
+    flags.for,
+    latency,
+    loss,
+    demand,
+    log,
+    keys,
+    fleetOf(flags),
+  ]
   return values.some((value) => value !== undefined)
 }
 
@@ -148,6 +170,7 @@ export async function ownClusterOf(
   const cluster = {
     rule,
     demand,
+    keysPerS: flags.keys,
     sides,
     hasOwnSides: flags.split !== undefined,
     splitMs,
@@ -161,10 +184,10 @@ export async function ownClusterOf(
       `a run of ${formatNumber(nodeCount(cluster))} nodes for ${formatSeconds(splitMs)} would take too long: shorten --for, or simulate fewer nodes`,
     )
   }
-  const checks = forecast.checksPerRun(cluster)
+  const checks = forecast.checksPerRun(cluster) + otherChecksPerRun(cluster)
   if (checks <= CHECKS_MAX) return cluster
   throw usageError(
-    `a run would have ${formatNumber(checks)} checks, and at most ${formatNumber(CHECKS_MAX)} are possible: shorten --for, or lower the demand`,
+    `a run would have ${formatNumber(checks)} checks, and at most ${formatNumber(CHECKS_MAX)} are possible: shorten --for, or lower the demand${flags.keys ? ' or --keys' : ''}`,
   )
 }
 

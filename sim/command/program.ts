@@ -17,6 +17,7 @@ import type { ProgressDisplay } from './output/progress-display.ts'
 import {
   addOwnClusterOptions,
   describesCluster,
+  keysOption,
   type OwnClusterFlags,
   ownClusterOf,
   type ReadFiles,
@@ -217,18 +218,19 @@ function addStudies(program: Command, start: Start): void {
       supportedOptions.includes('nodesFrom') ? nodeRangeOption() : nodesOption(),
     )
     if (forecast !== undefined) addOwnClusterOptions(command, forecast)
+    if (supportedOptions.includes('keysPerS')) command.addOption(keysOption())
     if (supportedOptions.includes('seeds')) command.addOption(studySeedsOption())
     if (supportedOptions.includes('onPartition')) command.addOption(policyOption())
     command.addOption(reportOption()).action(({ nodes: sizes, ...others }: StudyFlags) => {
       const [nodesFrom, nodes] = typeof sizes === 'object' ? sizes : [undefined, sizes]
       const flags = { ...others, ...(nodes !== undefined && { nodes }) }
-      const { seed, seeds, policy, json = false, report } = flags
+      const { seed, seeds, policy, keys: keysPerS, json = false, report } = flags
       return start(1, async (context) => {
         const cluster =
           forecast && describesCluster(flags)
             ? await ownClusterOf(flags, forecast, context.readFiles)
             : undefined
-        const options = { seed, seeds, nodes, nodesFrom, onPartition: policy, cluster }
+        const options = { seed, seeds, nodes, nodesFrom, keysPerS, onPartition: policy, cluster }
         return runStudy(study, options, { json, report }, context)
       })
     })

@@ -18,6 +18,7 @@ export class ObserverList implements Handlers {
   readonly onClaim: Handlers['onClaim'] = []
   readonly onReservationExpiry: Handlers['onReservationExpiry'] = []
   readonly onSend: Handlers['onSend'] = []
+  readonly onReceive: Handlers['onReceive'] = []
   readonly onMalformedFrame: Handlers['onMalformedFrame'] = []
   readonly onSnapshotRead: Handlers['onSnapshotRead'] = []
   readonly onEvent: Handlers['onEvent'] = []

@@ -1,5 +1,5 @@
 import type { ClusterEvent } from '../../cluster/event.ts'
-import type { Action } from '../../cluster/message.ts'
+import type { Action, Message } from '../../cluster/message.ts'
 import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/check.ts'
@@ -83,6 +83,8 @@ export interface Observer {
   onReservationExpiry?(reserved: ClientAnswer): void
   /** A node sends a message now, in a frame of this size. */
   onSend?(from: NodeId, outbound: OutboundMessage, frameBytes: number): void
+  /** A node has decoded a frame, and handles it next. */
+  onReceive?(node: NodeId, from: NodeId, message: Message): void
   /** A node dropped a frame that it could not decode. */
   onMalformedFrame?(node: NodeId, from: NodeId): void
   /** A node started and tried to restore the snapshot of an earlier process. */

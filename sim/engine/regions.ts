@@ -20,29 +20,32 @@ interface DescribedOptions {
   readonly capacities?: readonly number[]
   readonly gossipIntervalMs?: number
   readonly ruleChanges?: readonly unknown[]
+  readonly network?: { readonly fanout?: number }
 }
 
 /**
  * The description that a node sends to its peers. It has none in a run without regions, zones,
- * capacities and changes of rules.
+ * capacities, changes of rules and another fanout.
  */
 export function descriptionOf(
   {
     regions,
     zones,
     capacities,
+    network: { fanout = FANOUT } = {},
     ruleChanges = [],
     gossipIntervalMs = GOSSIP_INTERVAL_MS,
   }: DescribedOptions,
   index: number,
 ): { readonly description?: NodeDescription } {
-  if ((regions ?? zones ?? capacities) === undefined && ruleChanges.length === 0) return {}
+  const hasPlaces = (regions ?? zones ?? capacities) !== undefined
+  if (!hasPlaces && ruleChanges.length === 0 && fanout === FANOUT) return {}
   const place = {
     region: regions?.names[index],
     capacity: capacities?.[index] ?? 1,
     ...(zones && { zone: `z${index % zones}` }),
   }
-  return { description: { rules: 'simulated', gossipIntervalMs, fanout: FANOUT, ...place } }
+  return { description: { rules: 'simulated', gossipIntervalMs, fanout, ...place } }
 }
 
 /** Whether regions hold allotments of a key of the rule that has these limits. */

@@ -354,6 +354,7 @@ export class Simulation implements HostObserver, FaultTarget {
 
   onReceive(node: NodeId, from: NodeId, message: Message): void {
     this.ledger.onReceive(node, from, message)
+    for (const notify of this.#observers.onReceive) notify(node, from, message)
   }
 
   onEvent(node: NodeId, event: ClusterEvent): void {

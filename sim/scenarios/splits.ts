@@ -53,7 +53,11 @@ export const SPLIT_FORMULAS: Readonly<Record<OnPartition, string>> = {
   fair: '(P - 1)(B + R·T)',
 }
 
-export function boundOfSplit(sides: Sides, splitS: number): (setting: ClusterSetting) => number {
+export function boundOfSplit(
+  sides: Sides,
+  splitS: number,
+  silentS = SILENT_S,
+): (setting: ClusterSetting) => number {
   return ({ nodes, onPartition }) => {
     const sizes = sides(nodesOf({ nodes })).map((side) => side.length)
     const others = sizes.length - 1
@@ -63,7 +67,7 @@ export function boundOfSplit(sides: Sides, splitS: number): (setting: ClusterSet
     const detectedS = Math.min(SUSPECT_S, splitS + GOSSIP_DELAY_S)
     const excessShare = others * (1 - 1 / nodes) - otherShare
     const undetectedTokens =
-      otherShare * (B + R * detectedS) + excessShare * R * Math.min(SILENT_S, splitS)
+      otherShare * (B + R * detectedS) + excessShare * R * Math.min(silentS, splitS)
     const largest = Math.max(...sizes)
     const hasMajority = onPartition === 'majority' && largest * 2 > nodes
     const majorityS = hasMajority ? Math.max(0, splitS - HOLD_S) : 0

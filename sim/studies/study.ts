@@ -11,7 +11,7 @@ export interface Study {
   /** The smallest cluster that the study can use. */
   readonly nodesMin: number
   /** The options that have an effect, in addition to seed and nodes. */
-  readonly supportedOptions: readonly ('seeds' | 'onPartition' | 'nodesFrom')[]
+  readonly supportedOptions: readonly ('seeds' | 'onPartition' | 'nodesFrom' | 'keysPerS')[]
   run(options: StudyOptions, progress: StudyProgress): StudyReport
   /** Absent if the study only runs its own examples. */
   readonly forecast?: Forecast
@@ -40,6 +40,8 @@ export interface StudyOptions {
   readonly nodes?: number | undefined
   /** The smallest size of a cluster that scales. `nodes` is then the largest. */
   readonly nodesFrom?: number | undefined
+  /** New keys per second, which send one request each. */
+  readonly keysPerS?: number | undefined
   /** One partition policy instead of all, for a study that compares them. */
   readonly onPartition?: OnPartition | undefined
 }

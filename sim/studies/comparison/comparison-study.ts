@@ -21,6 +21,7 @@ import {
 import { COLOURS, stackedCharts } from '../../charts/theme.ts'
 import { boundOfSplit, splitInTwo } from '../../scenarios/splits.ts'
 import { adviceByAim } from '../partition/policy-advice.ts'
+import { silentS } from '../protocol.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { idealDecisions, metricsOf, type RunMetrics, type RunReport } from './accuracy-metrics.ts'
 import type { Architecture, ModelAdmission } from './architecture.ts'
@@ -199,7 +200,11 @@ function accuracyFigure(runs: readonly ComparedRun[]): Figure {
 
 function overshootFigure(runs: readonly ComparedRun[], nodes: number): Figure {
   const ownerSide = Math.floor(nodes / 2) + 1
-  const bound = boundOfSplit(splitInTwo(ownerSide), (SPLIT.toMs - SPLIT.fromMs) / 1_000)
+  const bound = boundOfSplit(
+    splitInTwo(ownerSide),
+    (SPLIT.toMs - SPLIT.fromMs) / 1_000,
+    silentS(nodes),
+  )
   return {
     id: 'overshoot',
     title: 'Overshoot of the worst key',

@@ -1,18 +1,24 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
-import { formatMs, formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
+import { formatMs, formatNumber, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
+import { mixedStream } from '../../engine/seeded-values.ts'
+import { BUSY_KEYS_PER_NODE_PER_S } from '../other-keys.ts'
+import { areSentEarly, delayFindings } from '../propagation/delay-findings.ts'
 import {
-  fullPropagationMs,
   knownShareCurve,
+  meanMs,
   measurePropagation,
   type Propagation,
+  type PropagationOptions,
+  p99Ms,
   pooled,
 } from '../propagation/propagation.ts'
 import { RECOVERY_WAIT_MS_MAX, waitUntilEqual } from '../propagation/recovery.ts'
-import { curveOf, mean, quantile, rangeText, spreadText } from '../statistics.ts'
+import { isLarge } from '../protocol.ts'
+import { curveOf, mean, rangeText, spreadText } from '../statistics.ts'
 import { GridRunner, type StudyOptions, type StudyProgress, type StudyReport } from '../study.ts'
-import { demandMethod, demandText } from './demand.ts'
+import { demandMethod, demandText, drawDemand } from './demand.ts'
 import { forecastDeployment } from './deployment-forecast.ts'
 import { runFault, seedsFrom } from './fault-run.ts'
 import {
@@ -30,7 +36,6 @@ import { unreachedLimitsOf } from './unreached-limits.ts'
 import { wrongDecisionsText } from './wrong-decisions.ts'
 
 const [SHORT_MS, LONG_MS] = [250, 1_000]
-const LOAD = { admissions: 300, everyMs: 10, waitMs: 10_000 }
 
 /** The runs with one gossip interval. */
 interface Setting {
@@ -41,13 +46,16 @@ interface Setting {
 
 /** Forecasts how fast the counts of the user's cluster converge, and what that means for a limit. */
 export function forecastConvergence(
-  cluster: OwnCluster,
+  described: OwnCluster,
   options: StudyOptions,
   progress: StudyProgress,
 ): StudyReport {
-  if (cluster.fleet) return forecastDeployment(cluster, cluster.fleet, options, progress)
-  const { seed, seeds = defaultSeeds(cluster) } = options
-  const nodes = nodeCount(cluster)
+  if (described.fleet) return forecastDeployment(described, described.fleet, options, progress)
+  const nodes = nodeCount(described)
+  const hasLog = described.demand.type === 'log'
+  const { keysPerS = hasLog ? 0 : BUSY_KEYS_PER_NODE_PER_S * nodes } = described
+  const cluster = { ...described, keysPerS }
+  const { seed, seeds = defaultSeeds(nodes, keysPerS) } = options
   const intervalsMs = [SHORT_MS, GOSSIP_INTERVAL_MS, LONG_MS]
   // A split takes as long as all other runs together, so the user has to ask for it.
   const faults = cluster.hasOwnSides ? 2 : 1
@@ -58,9 +66,9 @@ export function forecastConvergence(
   ) => grid.measure(seedsFrom(seed, seeds), (one) => `${name}, seed ${one.seed}`, run)
   const network = { delay: delayOf(cluster) }
   const settings = intervalsMs.map((intervalMs): Setting => {
-    const setting = { nodes, network, gossipIntervalMs: intervalMs, copies: 'auto' } as const
+    const setting = { nodes, network, gossipIntervalMs: intervalMs, keysPerS }
     const runs = eachSeed(`gossip every ${intervalMs} ms`, (one) =>
-      measurePropagation({ seed: one.seed, ...setting, ...LOAD }),
+      measurePropagation({ seed: one.seed, ...setting, ...loadOf(cluster, one.seed) }),
     )
     return { intervalMs, runs, all: pooled(runs) }
   })
@@ -83,7 +91,7 @@ export function forecastConvergence(
     unreachedLimits: unreached.texts,
     findings: [
       ...unreached.findings,
-      propagationFinding(usual),
+      ...delayFindings(usual.runs),
       {
         subject: 'your limit',
         text: `In the ${formatSeconds(cluster.splitMs)} after the host of the key's owner disappears, ${wrongDecisionsText(withoutOwner)}.`,
@@ -96,7 +104,7 @@ export function forecastConvergence(
     figures: [knownFigure(settings), intervalFigure(settings)],
     tables: [settingsTable(settings)],
     method: [
-      `Each measurement runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. For the times of gossip, ${LOAD.admissions} new keys get one admission each in an idle cluster. The time of an admission ends when the last node that holds its key has the count.`,
+      `Each measurement runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The times of gossip are those of ${hasLog ? 'the keys of the log, which repeats with new keys' : 'the new keys, without the key of --demand'}. The load lasts for the whole run. The time of an admission ends when the last node that holds its key has the count, or when the count expires.`,
       'A request passes above the limit if one exact limiter behind the cluster would refuse it. The owner of a key decides by its own counts, so slow gossip matters only when another node decides: after a failure, or when the answer of the owner is late.',
       ...(cluster.hasOwnSides
         ? []
@@ -107,35 +115,27 @@ export function forecastConvergence(
   }
 }
 
-/** The time of a run grows with the square of the nodes, because each pair has a link. */
-function defaultSeeds(cluster: OwnCluster): number {
-  return Math.max(3, Math.min(12, Math.round(160 / nodeCount(cluster))))
+/** A run with many nodes or keys takes long, and has enough admissions for an average. */
+function defaultSeeds(nodes: number, keysPerS: number): number {
+  return Math.max(2, Math.min(12, Math.round(Math.min(80 / nodes, 2_000 / keysPerS))))
+}
+
+function loadOf(
+  cluster: OwnCluster,
+  seed: number,
+): Pick<PropagationOptions, 'rule' | 'cost' | 'repeated'> {
+  const {
+    rule: { counter, cost },
+    demand,
+    splitMs,
+  } = cluster
+  if (demand.type !== 'log') return { rule: counter, cost }
+  const requests = drawDemand(cluster, mixedStream(seed, 'forecast'))
+  return { rule: counter, cost, repeated: { requests, periodMs: splitMs } }
 }
 
 function meansMs({ runs }: Setting): number[] {
-  return runs.map((run) => mean(fullPropagationMs(run)))
-}
-
-function p99Ms(propagation: Propagation): number {
-  return quantile(fullPropagationMs(propagation), 0.99)
-}
-
-function missingShare({ all }: Setting): number {
-  return 1 - fullPropagationMs(all).length / all.delaysMs.length
-}
-
-function propagationFinding(setting: Setting): Finding {
-  const { nodes, holders } = setting.all
-  const who =
-    holders === nodes
-      ? `All ${nodes} nodes know`
-      : `In a cluster of this size, ${holders} nodes hold each key. They know`
-  const missing = missingShare(setting)
-  const ofMissing = ` ${formatPercent(missing)} did not reach all of them within ${formatSeconds(LOAD.waitMs)}.`
-  return {
-    subject: 'gossip',
-    text: `${who} of an admission after ${spreadText(meansMs(setting))} ms, and 99 of 100 times within ${formatMs(p99Ms(setting.all))}.${missing > 0 ? ofMissing : ''}`,
-  }
+  return runs.map(meanMs)
 }
 
 function recoveryFinding(cluster: OwnCluster, timesMs: readonly (number | undefined)[]): Finding {
@@ -153,6 +153,11 @@ function recoveryFinding(cluster: OwnCluster, timesMs: readonly (number | undefi
 function intervalAdvice(short: Setting, usual: Setting, long: Setting): Finding[] {
   const frames = ({ all }: Setting) => formatNumber(all.messagesPerS, 2)
   const average = (setting: Setting) => formatMs(mean(meansMs(setting)))
+  if (areSentEarly(usual.all)) {
+    return [
+      { text: 'Keep the default gossip interval: most counts of this load do not wait for it.' },
+    ]
+  }
   return [
     {
       text: `With the default gossip interval of ${usual.intervalMs} ms, each node sends ${frames(usual)} frames per second. Keep it unless you have one of the next two aims.`,
@@ -191,13 +196,12 @@ function intervalFigure(settings: readonly Setting[]): Figure {
   return {
     id: 'by-interval',
     title: 'What the gossip interval changes',
-    caption:
-      'An admission waits half an interval on average until it is sent. The network adds the rest, and no setting shortens that.',
+    caption: `A count that is not sent early waits ${isLarge(settings[0]?.all.nodes ?? 0) ? 'for the turns of its replicas, which can be many rounds away' : 'half an interval on average'}. The interval does not change the time in the network.`,
     spec: lineChart({
       x: { title: 'gossip interval, ms' },
       y: { title: 'time until all holders know, ms' },
       series: [
-        { name: 'average', ...curve((run) => mean(fullPropagationMs(run))) },
+        { name: 'average', ...curve(meanMs) },
         { name: '99th percentile', ...curve(p99Ms) },
       ],
     }),
@@ -207,7 +211,7 @@ function intervalFigure(settings: readonly Setting[]): Figure {
 function settingsTable(settings: readonly Setting[]): Table {
   const title = 'Time until all holders know'
   const caption =
-    'Times are in milliseconds. Frames are those that one node sends. Packet loss adds frames: in a small cluster, a node whose heartbeat is late announces to all others that it is alive.'
+    'Times are in milliseconds. Frames are those that one node sends, without forwarded checks. Packet loss adds frames: in a small cluster, a node whose heartbeat is late announces to all others that it is alive.'
   return tableOf({ title, caption }, settings, {
     interval: ({ intervalMs }) => intervalMs,
     average: (setting) => roundTo(mean(meansMs(setting))),

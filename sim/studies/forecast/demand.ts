@@ -1,5 +1,6 @@
 import type { Random } from '../../../cluster/random.ts'
 import { formatNumber } from '../../charts/format-number.ts'
+import { otherKeysText } from '../other-keys.ts'
 import { formatSeconds, type KeyRequest, type OwnCluster } from './own-cluster.ts'
 
 /** A steady demand begins this long before the fault, so that the fault meets a key in use. */
@@ -59,6 +60,11 @@ export function checksPerRun(cluster: OwnCluster): number {
   return (demandPerS(cluster) * (LEAD_MS + splitMs)) / 1_000 / requestsPerCheck(cluster)
 }
 
+/** The checks of the other keys in one run. */
+export function otherChecksPerRun({ keysPerS = 0, splitMs }: OwnCluster): number {
+  return (keysPerS * (LEAD_MS + splitMs)) / 1_000
+}
+
 /**
  * The share of a steady demand that is sent before the fault. It follows the refill, because the whole
  * demand would use up a limit such as 5/h, and leave nothing that a policy could decide about.
@@ -102,8 +108,13 @@ export function drawSteady(
   return requests
 }
 
-/** One sentence about the demand. */
+/** A sentence about the demand, and one about the other keys. */
 export function demandText(cluster: OwnCluster): string {
+  const { keysPerS } = cluster
+  return `${ownDemandText(cluster)}${keysPerS ? ` ${otherKeysText(keysPerS)}` : ''}`
+}
+
+function ownDemandText(cluster: OwnCluster): string {
   const { demand, splitMs } = cluster
   if (demand.type === 'log') {
     const keys = new Set(demand.requests.map(({ key }) => key)).size

@@ -3,6 +3,9 @@ import { lineChart } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
 import { isHonest, PATIENCE_MS } from '../fleet/customers.ts'
 import { Fleet, type Phase } from '../fleet/fleet.ts'
+import { AdmissionTracker } from '../propagation/admission-tracker.ts'
+import { delayFindings } from '../propagation/delay-findings.ts'
+import { deliveryMsMax } from '../propagation/propagation.ts'
 import { mean } from '../statistics.ts'
 import type { StudyOptions, StudyProgress, StudyReport } from '../study.ts'
 import { allowedPerS } from './demand.ts'
@@ -12,6 +15,7 @@ import {
   delayOf,
   formatSeconds,
   networkText,
+  networkWarnings,
   nodeCount,
   type OwnCluster,
   type OwnFleet,
@@ -26,6 +30,8 @@ const STEADY_MS = 10_000
 const CALM_MS = 15_000
 /** Above this share of failed or inexact checks, customers notice. */
 const NOTICED_SHARE = 0.01
+const LOSS_TEXT =
+  'A lost packet makes the answer of an owner late, and another node decides. To see whether the pods also lack processor time, leave out --loss.'
 const USED_UP_TEXT =
   'Honest customers use up their limit in this simulation, so their refusals say nothing about the pods. To see wrong refusals, simulate a limit that refills within seconds, such as 10/s.'
 
@@ -67,10 +73,13 @@ export function forecastDeployment(
       },
     })
     played.world.runFor(SETTLE_MS)
+    const tracker = new AdmissionTracker(played.world, rule.counter.name)
     const steady = played.measure(() => undefined, STEADY_MS)
+    const deliveries = tracker.finish(deliveryMsMax({ nodes: pods }))
     const deploy = () => played.deploy(step, (share) => show('a deployment', 0.1 + 0.9 * share))
     return {
       steady,
+      gossip: { nodes: pods, holders: tracker.holders, deliveries },
       deployment: played.measure(deploy, CALM_MS),
       reachedLimits: exact.reachedLimits,
     }
@@ -95,12 +104,14 @@ export function forecastDeployment(
     findings: [
       ...unreached.findings,
       { subject: 'on a steady day', text: customersText(steady) },
+      // Late pods delay counts, too, and the parts of the delay would blame the protocol for that.
+      ...(steady.failed > NOTICED_SHARE ? [] : delayFindings(runs.map(({ gossip }) => gossip))),
       {
         subject: 'in the deployment',
         text: `It takes ${formatSeconds(deployment.ms - CALM_MS)}. ${customersText(deployment)}`,
       },
       ...(honestUseUpLimit ? [{ text: USED_UP_TEXT }] : []),
-      ...advice(steady, deployment, honestUseUpLimit),
+      ...advice(cluster, steady, deployment, honestUseUpLimit),
     ],
     facts: [],
     figures: [workFigure(runs, pods)],
@@ -140,10 +151,17 @@ function customersText({ failed, inexact, honestRefused, p99Ms, millicores }: Ro
   return `${formatPercent(failed)} of the checks fail, and ${formatPercent(inexact)} are not exact. Honest customers are refused ${formatPercent(honestRefused)} of the time.${latency} A pod uses ${formatNumber(millicores, 2)}m on average.`
 }
 
-function advice(steady: Row, deployment: Row, honestUseUpLimit: boolean): Finding[] {
+function advice(
+  cluster: OwnCluster,
+  steady: Row,
+  deployment: Row,
+  honestUseUpLimit: boolean,
+): Finding[] {
   const isNoticed = ({ failed, inexact, honestRefused }: Row) =>
     Math.max(failed, inexact, honestUseUpLimit ? 0 : honestRefused) > NOTICED_SHARE
   if (isNoticed(steady)) {
+    const ofNetwork = [...networkWarnings(cluster), ...(cluster.loss > 0 ? [LOSS_TEXT] : [])]
+    if (ofNetwork.length > 0) return ofNetwork.map((text) => ({ text }))
     return [
       {
         text: 'The pods have too little processor time for these checks. Raise --cpu. The owner of a busy key needs more than the average.',

@@ -7,6 +7,7 @@ import type { FaultAction } from '../../engine/faults/fault.ts'
 import { getOrCreate, groupBy } from '../../engine/maps.ts'
 import { mixedStream } from '../../engine/seeded-values.ts'
 import { Simulation, START_MS } from '../../engine/simulation.ts'
+import { rowsForKeys, sendOtherKeys } from '../other-keys.ts'
 import {
   drawDemand,
   drawSteady,
@@ -63,6 +64,7 @@ const PHASE_MS_MAX = 60_000
 export function runFault(options: FaultRunOptions): FaultRun {
   const { cluster, seed, position, probes = [] } = options
   const { counter } = cluster.rule
+  const { keysPerS = 0, splitMs } = cluster
   const onPartition = options.onPartition ?? counter.onPartition ?? 'majority'
   const rule: Rule = { ...counter, name: RULE_NAME, onPartition }
   const random = mixedStream(seed, 'forecast')
@@ -77,11 +79,13 @@ export function runFault(options: FaultRunOptions): FaultRun {
     nodes,
     rules: [rule],
     network: { delay: delayOf(cluster) },
-    keysMax: 2 * keys.length + 64,
+    keysMax: 2 * keys.length + rowsForKeys(keysPerS, LEAD_MS + splitMs, smallest.length) + 64,
     recordsAnswers: false,
   })
   const faultAtMs = READY_MS + LEAD_MS + random.nextInt(phaseMsOf(rule))
   const zeroMs = START_MS + faultAtMs
+  const loadPeriod = { fromMs: zeroMs - LEAD_MS, untilMs: zeroMs + splitMs }
+  sendOtherKeys(world, { rule: RULE_NAME, cost: cluster.rule.cost, perS: keysPerS, ...loadPeriod })
   const admissionTimes = watchAdmissions(world)
   const send = (requests: readonly KeyRequest[], origins: readonly NodeId[], perCheck: number) => {
     const cost = perCheck * cluster.rule.cost
@@ -107,7 +111,7 @@ export function runFault(options: FaultRunOptions): FaultRun {
   }
   const countDemand = send(demand, members, requestsPerCheck(cluster))
   const countProbes = probes.map(({ key, perS, arrivesAt }) => {
-    const period = { fromMs: 0, untilMs: cluster.splitMs }
+    const period = { fromMs: 0, untilMs: splitMs }
     const perCheck = requestsPerProbeCheck(cluster, perS)
     const requests = drawSteady(key, perS / perCheck, period, random)
     return send(requests, arrivesAt === 'all nodes' ? members : smallest.slice(-1), perCheck)
@@ -118,7 +122,7 @@ export function runFault(options: FaultRunOptions): FaultRun {
     'power-off': { type: 'power-off', node: members[0] as NodeId } as const,
   }[options.fault]
   if (fault !== undefined) world.scheduleFaults([{ ...fault, atMs: faultAtMs }])
-  world.runUntil(faultAtMs + cluster.splitMs)
+  world.runUntil(faultAtMs + splitMs)
   if (options.fault === 'split') world.network.healAll()
   const exact = new ExactLimiter(rule.limits, requestsPerCheck(cluster) * cluster.rule.cost)
   for (const { key, atMs } of demand) exact.decide(key, zeroMs + atMs)

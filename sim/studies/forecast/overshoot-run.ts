@@ -4,6 +4,7 @@ import { type Meter, meterOf } from '../../checkers/model/meter.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { mixedStream } from '../../engine/seeded-values.ts'
 import { Simulation } from '../../engine/simulation.ts'
+import { isOtherKey, rowsForKeys, sendOtherKeys } from '../other-keys.ts'
 import { startCluster } from '../scale/scale-run.ts'
 import { allowedPerS, demandPerS, drawDemand, drawSteady } from './demand.ts'
 import { ExactLimiter } from './exact-limiter.ts'
@@ -58,13 +59,17 @@ export function playOvershoot(
   seed: number,
 ): OvershootRun {
   const { cost } = cluster.rule
+  const { keysPerS = 0 } = cluster
   const requests = drawRequests(cluster, seed)
   const world = new Simulation({
     seed,
     nodes,
     rules: [rule],
     network: { delay: delayOf(cluster) },
-    keysMax: 2 * new Set(requests.map(({ key }) => key)).size + 64,
+    keysMax:
+      2 * new Set(requests.map(({ key }) => key)).size +
+      rowsForKeys(keysPerS, cluster.splitMs + ANSWERED_MS, nodes) +
+      64,
     recordsAnswers: false,
   })
   startCluster(world)
@@ -78,6 +83,7 @@ export function playOvershoot(
   let debtMs = 0
   world.addObserver({
     onAnswer({ request, requestedMs, answeredMs }) {
+      if (isOtherKey(request.key)) return
       const tally = request.key.startsWith('calm') ? calm : demand
       tally.checks += 1
       if (answeredMs > requestedMs) tally.waiting += 1
@@ -100,6 +106,7 @@ export function playOvershoot(
       world.sendRequest(node, { rule: rule.name, key, cost }),
     )
   }
+  sendOtherKeys(world, { rule: rule.name, cost, perS: keysPerS })
   world.runFor(cluster.splitMs + ANSWERED_MS)
   return {
     calmWaiting: calm.waiting / Math.max(1, calm.checks),

@@ -8,6 +8,8 @@ import { B, demoRule, R } from '../../scenarios/scenario.ts'
 export interface OwnCluster {
   readonly rule: OwnRule
   readonly demand: Demand
+  /** New keys per second beside the demand, which send one request each. */
+  readonly keysPerS?: number | undefined
   /** The number of nodes on each side of a split. The cluster has their sum. */
   readonly sides: readonly number[]
   /** Whether the user has chosen the sides. */

@@ -14,6 +14,7 @@ import {
   checksPerRun,
   demandMethod,
   demandText,
+  otherChecksPerRun,
   requestsPerProbeCheck,
 } from './demand.ts'
 import { type Probe, runFault, seedsFrom } from './fault-run.ts'
@@ -110,7 +111,8 @@ export function checksPerSplit(cluster: OwnCluster): number {
 
 /** As many seeds as about a quarter of a minute allows. Its cost is in simulated checks. */
 function defaultSeeds(cluster: OwnCluster): number {
-  const affordable = 110_000 / (checksPerSplit(cluster) + heartbeatsPerRun(cluster))
+  const affordable =
+    110_000 / (checksPerSplit(cluster) + otherChecksPerRun(cluster) + heartbeatsPerRun(cluster))
   return Math.max(6, Math.min(30, Math.floor(affordable)))
 }
 

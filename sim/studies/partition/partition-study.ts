@@ -22,6 +22,7 @@ import {
 import { seedsFrom } from '../forecast/fault-run.ts'
 import { checksPerSplit, forecastSplit } from '../forecast/split-forecast.ts'
 import { HONEST_SHARE } from '../honest-customer.ts'
+import { silentS } from '../protocol.ts'
 import { curveOf, mean, spreadText } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { COMPARED_POLICIES, policyAdvice } from './policy-advice.ts'
@@ -101,7 +102,11 @@ export const partitionStudy: Study = {
           sides: split.sides,
           ...load,
         })
-        const bound = boundOfSplit(split.sides, SPLIT_MS / 1_000)({ nodes, onPartition: policy })
+        const bound = boundOfSplit(
+          split.sides,
+          SPLIT_MS / 1_000,
+          silentS(nodes),
+        )({ nodes, onPartition: policy })
         return { split, policy, bound, run }
       }),
     )
@@ -236,7 +241,7 @@ function admittedCurve({ each }: SplitRuns): ReturnType<typeof curveOf> {
 function boundsTable(overloads: readonly OverloadRun[]): Table {
   const title = 'Bounds and measured overshoot'
   const caption =
-    'In tokens. W is the share of the N members on the side of the owner, W_maj on the largest side, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s until a fallback considers a silent peer gone, and T the duration of the split. The hold is 10 s, after which only a side with a majority adds to the overshoot. The last column counts the refused checks of the customer within the limit.'
+    'In tokens. W is the share of the N members on the side of the owner, W_maj on the largest side, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s (1.25 s above 8 nodes) until a fallback considers a silent peer gone, and T the duration of the split. The hold is 10 s, after which only a side with a majority adds to the overshoot. The last column counts the refused checks of the customer within the limit.'
   return tableOf({ title, caption }, overloads, {
     split: ({ split }) => split.name,
     policy: ({ policy }) => policy,

@@ -10,23 +10,31 @@ import type { NetworkOptions } from '../../engine/network/network.ts'
 import { forecastConvergence } from '../forecast/convergence-forecast.ts'
 import { checksPerRun } from '../forecast/demand.ts'
 import { seedsFrom } from '../forecast/fault-run.ts'
-import { curveOf, mean, quantile } from '../statistics.ts'
+import { BUSY_KEYS_PER_NODE_PER_S } from '../other-keys.ts'
+import { isLarge, passMs } from '../protocol.ts'
+import { curveOf, mean } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
-import { FANOUT, HOP_MS, hopCount, pushRounds, relayMs, serfRounds } from './epidemic-model.ts'
+import { deferredShare, delayFindings } from './delay-findings.ts'
+import { FANOUT, HOP_MS, pushRounds, relayMs, serfRounds } from './epidemic-model.ts'
 import {
   fullPropagationMs,
   knownShareCurve,
+  meanMs,
   measurePropagation,
+  PROPAGATION_LIMIT_TEXT,
   type Propagation,
+  p99Ms,
   pooled,
+  shareOf,
 } from './propagation.ts'
 import { recoveryTimeMs } from './recovery.ts'
 
-const CLUSTER_SIZES = [3, 10, 30, 100, 300, 1_000]
-/** The largest cluster by default. 300 nodes take half a minute more, 1,000 several minutes. */
+const CLUSTER_SIZES = [3, 8, 10, 30, 100, 300, 1_000]
+/** The largest cluster by default. The work grows faster than the square of the nodes. */
 const DEFAULT_NODES_MAX = 100
-/** The cluster size for measurements with loss, or the largest size below it. */
-const LOSS_NODES = 30
+/** Only small clusters broadcast counts. Larger ones send them on links, which drop no frames. */
+const LOSS_NODES = REPLICATION_SIZES.partialAbove
+const QUIET_KEYS_PER_NODE_PER_S = 1
 const LOSS_SEEDS = 3
 const NETWORKS: readonly {
   readonly name: string
@@ -38,6 +46,13 @@ const NETWORKS: readonly {
   { name: '10% of copies lost', network: { copyLoss: 0.1 } },
   { name: '30% of copies lost', network: { copyLoss: 0.3 } },
 ]
+
+/** One size under two loads. */
+interface SizeRuns {
+  readonly nodes: number
+  readonly busy: Propagation
+  readonly quiet: Propagation
+}
 
 /** Propagation in a network that loses gossip. */
 interface LossRun {
@@ -58,7 +73,7 @@ export function sizesUpTo(nodes = DEFAULT_NODES_MAX): number[] {
   return [...CLUSTER_SIZES.filter((size) => size < nodes), nodes]
 }
 
-/** Measures the time until every node knows of an admission. */
+/** Measures the time until all holders of a key know of an admission. */
 export const convergenceStudy: Study = {
   name: 'convergence',
   summary: 'how fast your nodes know of an admission, and which gossip interval to choose',
@@ -79,7 +94,11 @@ export const convergenceStudy: Study = {
     const propagations = grid.measure(
       sizes,
       (nodes) => `${nodes} nodes`,
-      (nodes) => measurePropagation({ seed, nodes, admissions: 400, everyMs: 20, waitMs: 2_000 }),
+      (nodes): SizeRuns => ({
+        nodes,
+        busy: measurePropagation({ seed, nodes, keysPerS: BUSY_KEYS_PER_NODE_PER_S * nodes }),
+        quiet: measurePropagation({ seed, nodes, keysPerS: QUIET_KEYS_PER_NODE_PER_S * nodes }),
+      }),
     )
     const eachSeed = <Result>(name: string, count: number, run: (seed: number) => Result) =>
       grid.measure(
@@ -88,7 +107,7 @@ export const convergenceStudy: Study = {
         (one) => run(one.seed),
       )
     const losses = NETWORKS.map(({ name, network }): LossRun => {
-      const load = { nodes: lossNodes, network, admissions: 300, everyMs: 30, waitMs: 15_000 }
+      const load = { nodes: lossNodes, network, keysPerS: BUSY_KEYS_PER_NODE_PER_S * lossNodes }
       const runs = eachSeed(name, lossSeeds, (one) => measurePropagation({ seed: one, ...load }))
       return { name, runs, propagation: pooled(runs) }
     })
@@ -96,19 +115,18 @@ export const convergenceStudy: Study = {
       const run = (one: number) => recoveryTimeMs(one, nodes)
       return { nodes, timesMs: eachSeed(`${nodes} nodes, healed`, seedsOf(nodes), run) }
     })
-    const largest = propagations.at(-1) as Propagation
-    const { nodes } = largest
+    const { nodes, busy, quiet } = propagations.at(-1) as SizeRuns
     return {
-      title: 'How fast all nodes know of an admission',
-      lead: `A node gossips its admissions at its next tick, every ${GOSSIP_INTERVAL_MS} ms, and others relay them immediately. Therefore the size of the cluster hardly matters. With relays on the tick, as in most gossip protocols, it would.`,
-      findings: [sizeFinding(largest), ...lossFindings(losses)],
+      title: 'How fast the holders of a key know of an admission',
+      lead: `Up to ${REPLICATION_SIZES.partialAbove} nodes, every node holds every key, and gets its counts with the next round, every ${GOSSIP_INTERVAL_MS} ms. In a larger cluster, ${REPLICATION_FACTOR} nodes hold each key, and a round serves only a few peers. So under load, the time grows with the size. Each node gets ${BUSY_KEYS_PER_NODE_PER_S} new keys per second, or ${QUIET_KEYS_PER_NODE_PER_S} in a quiet cluster.`,
+      findings: [...delayFindings([busy]), lossFinding(losses)],
       facts: [
         {
-          label: `until all of ${formatNumber(nodes)} nodes know, on average`,
-          value: formatMs(meanMs(largest)),
+          label: `until all holders know in a cluster of ${formatNumber(nodes)}, on average`,
+          value: formatMs(meanMs(busy)),
         },
-        { label: 'the same, 99 of 100 times', value: formatMs(p99(largest)) },
-        { label: 'the same with relays on the tick, by formula', value: formatMs(pushMs(nodes)) },
+        { label: 'the same, 99 of 100 times', value: formatMs(p99Ms(busy)) },
+        { label: 'on average in a quiet cluster', value: formatMs(meanMs(quiet)) },
         {
           label: 'until replicas are equal after a split, at most',
           value: formatMs(Math.max(...recoveries.map(worstMs))),
@@ -117,39 +135,24 @@ export const convergenceStudy: Study = {
       figures: [clusterSizeFigure(propagations), lossFigure(losses), recoveryFigure(recoveries)],
       tables: [clusterSizeTable(propagations), lossTable(losses), recoveryTable(recoveries)],
       method: [
-        `Each size has one run with 400 admissions, and each kind of loss has ${lossSeeds} with 300. Bands show the range of all runs. In these runs every node holds every key. By default, a cluster of more than ${REPLICATION_SIZES.partialAbove} nodes keeps each key on ${REPLICATION_FACTOR} nodes, as in the runs with a split.`,
-        'Loss here means that gossip frames are dropped, as by an overloaded node. A packet that the network loses only arrives later, because nodes use TCP.',
-        'For your own cluster, with packet loss, add --latency, --loss, --rules, --split, --for, --demand or --log.',
+        `Each size has one run for each load, and each kind of loss has ${lossSeeds}. Bands show the range of all runs. The nodes have default settings and a limit of ${PROPAGATION_LIMIT_TEXT}. Each key sends one request to a random node.`,
+        'Loss here means that broadcasts are dropped, as by an overloaded node. Only small clusters broadcast their counts. A packet that the network loses only arrives later, because nodes use TCP.',
+        'For your own cluster, with packet loss, add --latency, --loss, --rules, --split, --for, --keys, --demand or --log.',
       ],
     }
   },
 }
 
-function meanMs(propagation: Propagation): number {
-  return mean(fullPropagationMs(propagation))
-}
-
-function sizeFinding(propagation: Propagation): Finding {
-  return {
-    subject: 'no loss',
-    text: `All ${formatNumber(propagation.nodes)} nodes know of an admission after ${formatMs(meanMs(propagation))} on average, and 99 of 100 times within ${formatMs(p99(propagation))}.`,
-  }
-}
-
-/** What loss costs, and why more of it can take less time. */
-function lossFindings(losses: readonly LossRun[]): Finding[] {
+function lossFinding(losses: readonly LossRun[]): Finding {
   const [, low, high] = losses.map(({ propagation }) => propagation) as [
     Propagation,
     Propagation,
     Propagation,
   ]
-  const withLoss = {
+  return {
     subject: 'with loss',
-    text: `If each of ${low.nodes} nodes misses 10% of the gossip, all know after ${formatMs(meanMs(low))} on average. If each misses 30%, they know after ${formatMs(meanMs(high))}.`,
+    text: `If each of ${low.nodes} nodes misses 10% of the gossip, all know after ${formatMs(meanMs(low))} on average. If each misses 30%, they know after ${formatMs(meanMs(high))}. A node that notices a lost frame compares all its counts with the author, which also repairs losses that it has not noticed yet. At 30% it compares ${formatNumber(high.comparisonsPerS, 2)} times per second instead of ${formatNumber(low.comparisonsPerS, 2)}, so more loss can be faster. The price is more traffic.`,
   }
-  if (meanMs(high) >= meanMs(low)) return [withLoss]
-  const why = `Already at 10%, many admissions miss some node, so their time is that of a repair. A node that notices a lost frame compares all its counts with the author, which also repairs losses that it has not noticed yet. At 30% a node compares ${formatNumber(high.comparisonsPerS, 2)} times per second instead of ${formatNumber(low.comparisonsPerS, 2)}, so a missed count arrives after ${formatMs(mean(high.repairsMs))} instead of ${formatMs(mean(low.repairsMs))}. The price is more traffic.`
-  return [withLoss, { subject: 'why more loss is faster', text: why }]
 }
 
 function pushMs(nodes: number): number {
@@ -158,10 +161,6 @@ function pushMs(nodes: number): number {
 
 function serfMs(nodes: number): number {
   return serfRounds(nodes) * GOSSIP_INTERVAL_MS
-}
-
-function p99(propagation: Propagation): number {
-  return quantile(fullPropagationMs(propagation), 0.99)
 }
 
 function measuredTimes({ timesMs }: RecoveryTimes): number[] {
@@ -176,31 +175,23 @@ function byClusterSize(series: readonly Series[], title: string): Figure['spec']
   return lineChart({ x: { title: 'nodes', scale: 'log' }, y: { title }, series })
 }
 
-function clusterSizeFigure(propagations: readonly Propagation[]): Figure {
-  const points = (msOf: (propagation: Propagation) => number) =>
-    propagations.map((propagation) => ({ x: propagation.nodes, y: msOf(propagation) }))
-  const formula = (msOf: (nodes: number) => number) => points(({ nodes }) => msOf(nodes))
+function clusterSizeFigure(sizes: readonly SizeRuns[]): Figure {
+  const points = (msOf: (size: SizeRuns) => number) =>
+    sizes.map((size) => ({ x: size.nodes, y: msOf(size) }))
   return {
     id: 'until-all-know',
-    title: 'Time until all nodes know, by size',
+    title: 'Time until all holders know, by size',
     caption:
-      'Weir gossips on the tick and relays immediately: g/2 on average and at most g, plus hops. The two upper lines are formulas for relays on the tick, with the same interval and fanout: push rounds, and the model of Serf until 99.99% know.',
+      'Under load, a count of a large cluster waits for the turns of its replicas. For comparison, two formulas show protocols that relay everything to all nodes on the tick, with the same interval and fanout: push rounds, and the model of Serf until 99.99% know.',
     spec: byClusterSize(
       [
-        {
-          name: 'Weir, mean',
-          points: points(meanMs),
-          formula: formula((nodes) => relayMs(GOSSIP_INTERVAL_MS / 2, nodes)),
-        },
-        {
-          name: 'Weir, 99th percentile',
-          points: points(p99),
-          formula: formula((nodes) => relayMs(GOSSIP_INTERVAL_MS, nodes)),
-        },
-        { name: 'push on the tick', formula: formula(pushMs) },
-        { name: "Serf's model", formula: formula(serfMs) },
+        { name: 'Weir, mean', points: points(({ busy }) => meanMs(busy)) },
+        { name: 'Weir, 99th percentile', points: points(({ busy }) => p99Ms(busy)) },
+        { name: 'Weir, quiet', points: points(({ quiet }) => meanMs(quiet)) },
+        { name: 'push on the tick', formula: points(({ nodes }) => pushMs(nodes)) },
+        { name: "Serf's model", formula: points(({ nodes }) => serfMs(nodes)) },
       ],
-      'time until all nodes know, ms',
+      'time until all holders know, ms',
     ),
   }
 }
@@ -227,7 +218,7 @@ function recoveryFigure(recoveries: readonly RecoveryTimes[]): Figure {
     id: 'healing',
     title: 'After a split: time until all replicas are equal',
     caption:
-      'A split into two halves lasts 8 s, and both halves admit checks of 20 keys. The time counts from the end of the split, without further load, until all nodes have equal counts. The last admissions wait for the next gossip round, unless a comparison of counts brings them first. So the time varies within one interval, and does not grow steadily with the size. The band is the range of all runs.',
+      'A split into two halves lasts 8 s, and both halves admit checks of 20 keys. The time counts from the end of the split, without further load, until the holders of each key have equal counts. In a small cluster, the last admissions wait for the next gossip round. In a large one, nodes first wait until the ring has settled, and then send or compare counts with a few peers at a time. The band is the range of all runs.',
     spec: byClusterSize(
       [{ name: 'mean', ...curveOf(samples) }],
       'time until replicas are equal, ms',
@@ -235,18 +226,20 @@ function recoveryFigure(recoveries: readonly RecoveryTimes[]): Figure {
   }
 }
 
-function clusterSizeTable(propagations: readonly Propagation[]): Table {
-  const title = 'Time until all nodes know'
-  const caption = `Milliseconds. g = ${GOSSIP_INTERVAL_MS} ms is the gossip interval, with a jitter of a tenth and ticks every 10 ms; a hop takes δ = ${HOP_MS} ms on average; h = log2 N is the number of hops in a mesh of degree ${FANOUT}.`
-  return tableOf({ title, caption }, propagations, {
+function clusterSizeTable(sizes: readonly SizeRuns[]): Table {
+  const title = 'Time until all holders know'
+  const caption = `Milliseconds. g = ${GOSSIP_INTERVAL_MS} ms is the gossip interval. A small cluster relays counts over h hops of δ = ${HOP_MS} ms, in a mesh of degree ${FANOUT}. In a large one, each peer has one turn in a pass, and deferred counts wait for more than one round.`
+  return tableOf({ title, caption }, sizes, {
     nodes: ({ nodes }) => nodes,
-    mean: (propagation) => roundTo(meanMs(propagation)),
-    'g/2 + hδ': ({ nodes }) => roundTo(relayMs(GOSSIP_INTERVAL_MS / 2, nodes)),
-    '99th percentile': (propagation) => roundTo(p99(propagation)),
-    worst: (propagation) => roundTo(fullPropagationMs(propagation).at(-1) ?? 0),
-    'g + hδ': ({ nodes }) => roundTo(relayMs(GOSSIP_INTERVAL_MS, nodes)),
-    'hops, h': ({ nodes }) => roundTo(hopCount(nodes), 1),
-    'push rounds': ({ nodes }) => roundTo(pushRounds(nodes), 1),
+    holders: ({ busy }) => busy.holders,
+    mean: ({ busy }) => roundTo(meanMs(busy)),
+    '99th percentile': ({ busy }) => roundTo(p99Ms(busy)),
+    worst: ({ busy }) => roundTo(fullPropagationMs(busy).at(-1) ?? 0),
+    deferred: ({ busy }) => formatPercent(deferredShare(busy)),
+    'mean if quiet': ({ quiet }) => roundTo(meanMs(quiet)),
+    'g/2 + hδ': ({ nodes }) =>
+      isLarge(nodes) ? '' : roundTo(relayMs(GOSSIP_INTERVAL_MS / 2, nodes)),
+    pass: ({ nodes }) => (isLarge(nodes) ? roundTo(passMs({ nodes })) : ''),
     'push on the tick': ({ nodes }) => roundTo(pushMs(nodes)),
     "Serf's model": ({ nodes }) => roundTo(serfMs(nodes)),
   })
@@ -255,16 +248,15 @@ function clusterSizeTable(propagations: readonly Propagation[]): Table {
 function lossTable(losses: readonly LossRun[]): Table {
   const title = 'With loss'
   const caption =
-    'Milliseconds until all nodes know, the share of counts that arrived by anti-entropy instead of gossip, and the frames that a node sends.'
+    'Milliseconds until all nodes know, the share of counts that reached the last node by anti-entropy instead of gossip, and the frames that a node sends.'
   return tableOf({ title, caption }, losses, {
     loss: ({ name }) => name,
     mean: ({ propagation }) => roundTo(meanMs(propagation)),
-    '99th percentile': ({ propagation }) => roundTo(p99(propagation)),
+    '99th percentile': ({ propagation }) => roundTo(p99Ms(propagation)),
     worst: ({ propagation }) => roundTo(fullPropagationMs(propagation).at(-1) ?? 0),
     'never reached all nodes': ({ propagation }) =>
-      propagation.delaysMs.length - fullPropagationMs(propagation).length,
-    'by anti-entropy': ({ propagation: { delaysMs, repairsMs } }) =>
-      formatPercent(repairsMs.length / Math.max(1, delaysMs.flat().length)),
+      propagation.deliveries.length - fullPropagationMs(propagation).length,
+    'by anti-entropy': ({ propagation }) => formatPercent(shareOf(propagation, 'repaired')),
     'comparisons per node and second': ({ propagation }) => roundTo(propagation.comparisonsPerS, 1),
     'frames per node and second': ({ propagation }) => roundTo(propagation.messagesPerS),
   })

@@ -1,19 +1,25 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS, SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import { formatMs, formatNumber, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Cell, type Figure, type Table, tableOf } from '../../charts/report.ts'
 import { runExperiment } from '../../engine/run-experiment.ts'
 import { findScenario } from '../../scenarios/all.ts'
 import type { Scenario } from '../../scenarios/scenario.ts'
+import { BUSY_KEYS_PER_NODE_PER_S, otherKeysText } from '../other-keys.ts'
+import { isLarge, passMs, peersPerRound } from '../protocol.ts'
 import { quantile } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
+import { delayFindings } from './delay-findings.ts'
 import { FANOUT, HOP_MS, relayMs } from './epidemic-model.ts'
-import { fullPropagationMs, measurePropagation, type Propagation } from './propagation.ts'
+import {
+  fullPropagationMs,
+  measurePropagation,
+  PROPAGATION_LIMIT_TEXT,
+  type Propagation,
+} from './propagation.ts'
 
 const INTERVALS_MS: readonly number[] = [100, 200, 500, 1_000, 2_000]
 const FANOUTS: readonly number[] = [2, 3, 4, 6]
-/** Average time between two admissions anywhere. */
-const ADMISSION_INTERVAL_MS = 50
 
 /** Scenarios in which an owner dies, with short descriptions. */
 const OWNER_FAILURES: readonly (readonly [scenario: string, description: string])[] = [
@@ -27,7 +33,7 @@ const OWNER_FAILURES: readonly (readonly [scenario: string, description: string]
 interface GossipSetting extends Propagation {
   readonly intervalMs: number
   readonly fanout: number
-  /** The 99th percentile of the time until all nodes know. */
+  /** The 99th percentile of the time until all holders know. */
   readonly p99Ms: number
 }
 
@@ -44,8 +50,10 @@ export const gossipStudy: Study = {
   summary:
     'effects of the gossip interval and fanout on staleness, traffic, and the death of an owner',
   nodesMin: 3,
-  supportedOptions: ['seeds'],
-  run({ seed, seeds = 6, nodes = 30 }, progress) {
+  supportedOptions: ['seeds', 'keysPerS'],
+  run({ seed, seeds = 6, nodes = 30, keysPerS = BUSY_KEYS_PER_NODE_PER_S * nodes }, progress) {
+    // These runs have all oracles, so they use the smallest cluster with the same protocol.
+    const failureNodes = isLarge(nodes) ? SMALL_CLUSTER_MEMBERS_MAX + 1 : 3
     const pairs = INTERVALS_MS.flatMap((intervalMs) => {
       return FANOUTS.map((fanout) => ({ intervalMs, fanout }))
     })
@@ -55,11 +63,15 @@ export const gossipStudy: Study = {
       ({ intervalMs, fanout }) => `every ${intervalMs} ms to ${fanout}`,
       ({ intervalMs, fanout }): GossipSetting => {
         // Every setting gets the same admissions, so the costs are comparable.
-        const load = { admissions: 200, everyMs: ADMISSION_INTERVAL_MS, waitMs: 3 * intervalMs }
-        const cluster = { seed, nodes, network: { fanout }, gossipIntervalMs: intervalMs }
-        const propagation = measurePropagation({ ...cluster, ...load })
+        const propagation = measurePropagation({
+          seed,
+          nodes,
+          fanout,
+          gossipIntervalMs: intervalMs,
+          keysPerS,
+        })
         const p99Ms = quantile(fullPropagationMs(propagation), 0.99)
-        return { intervalMs, fanout, p99Ms, ...propagation }
+        return { ...propagation, intervalMs, fanout, p99Ms }
       },
     )
     const failures = grid.measure(
@@ -69,7 +81,10 @@ export const gossipStudy: Study = {
         const scenario = findScenario(name)
         const highest = (gossipIntervalMs: number) => {
           const runs = Array.from({ length: seeds }, (_, at) => {
-            const experiment = scenario.experiment(seed + at, scenario.setting)
+            const experiment = scenario.experiment(seed + at, {
+              ...scenario.setting,
+              nodes: failureNodes,
+            })
             return runExperiment({ ...experiment, gossipIntervalMs }).worst.overshoot
           })
           return Math.max(...runs)
@@ -83,10 +98,11 @@ export const gossipStudy: Study = {
     }) as GossipSetting
     return {
       title: 'Effects of the gossip interval and the fanout',
-      lead: `A cluster of ${nodes} with ${1_000 / ADMISSION_INTERVAL_MS} admissions per second. Most of the time until all nodes know is the wait for the interval, because a hop takes a millisecond. The interval hardly affects the overshoot when an owner dies, because replies contain counts and a busy owner does not wait for its tick.`,
+      lead: `A cluster of ${nodes} has a limit of ${PROPAGATION_LIMIT_TEXT}. ${otherKeysText(keysPerS)} The interval hardly affects the overshoot when an owner dies, because replies contain counts and a busy owner does not wait for its tick.`,
+      findings: delayFindings([byDefault]),
       facts: [
         {
-          label: `time until all nodes know, 99th percentile, by default (${GOSSIP_INTERVAL_MS} ms, fanout ${FANOUT})`,
+          label: `time until all holders know, 99th percentile, by default (${GOSSIP_INTERVAL_MS} ms, fanout ${FANOUT})`,
           value: formatMs(byDefault.p99Ms),
         },
         {
@@ -107,20 +123,21 @@ export const gossipStudy: Study = {
       figures: [
         figureOf(settings, ({ p99Ms }) => p99Ms, {
           id: 'staleness',
-          title: `Time until all of ${nodes} nodes know`,
-          caption:
-            'The 99th percentile. With a fanout of 2 the mesh is almost a ring, and the last node is half way round.',
-          valueTitle: 'time until all nodes know, ms',
+          title: `Time until all holders know, with ${nodes} nodes`,
+          caption: `The 99th percentile. ${isLarge(nodes) ? `Each round serves as many peers as the fanout, but at least ${peersPerRound({ nodes })}.` : 'The fanout only changes the number of hops.'}`,
+          valueTitle: 'time until all holders know, ms',
         }),
         figureOf(settings, ({ messagesPerS }) => messagesPerS, {
           id: 'messages',
           title: 'Frames that a node sends',
-          caption:
-            'Including relayed ones. A node gossips only new admissions, and sends every other node a heartbeat in each interval.',
+          caption: `Including relayed ones, but no forwarded checks. A node gossips only new admissions, and sends ${isLarge(nodes) ? 'a few peers' : 'every other node'} a heartbeat in each interval.`,
           valueTitle: 'frames per node and second',
         }),
       ],
-      tables: [ownerFailuresTable(failures), settingsTable(settings, nodes)],
+      tables: [
+        ownerFailuresTable(failures, failureNodes),
+        settingsTable(settings, isLarge(nodes) ? TURN_FORMULAS : meshFormulas(nodes, keysPerS)),
+      ],
     }
   },
 }
@@ -141,10 +158,9 @@ function figureOf(
   return { ...text, spec: lineChart({ x, y: { title: valueTitle, scale: 'log' }, series }) }
 }
 
-function ownerFailuresTable(failures: readonly OwnerFailure[]): Table {
+function ownerFailuresTable(failures: readonly OwnerFailure[], nodes: number): Table {
   const title = 'Overshoot when an owner dies, and its bound'
-  const caption =
-    'Overshoot in tokens at each gossip interval, the highest of all seeds. A cluster of 3 with a limit of 100 per second and a burst of 100.'
+  const caption = `Overshoot in tokens at each gossip interval, the highest of all seeds. A cluster of ${nodes}, which has the same protocol, with a limit of 100 per second and a burst of 100.`
   const atInterval = (ms: number) => {
     const cell = ({ overshoots }: OwnerFailure): Cell => roundTo(overshoots.get(ms) ?? 0, 1)
     return [`${formatNumber(ms)} ms`, cell] as const
@@ -157,20 +173,45 @@ function ownerFailuresTable(failures: readonly OwnerFailure[]): Table {
   })
 }
 
-function settingsTable(settings: readonly GossipSetting[], nodes: number): Table {
-  const title = 'Measured and formula'
+/** The columns with the expected time and frames of one protocol. */
+interface Formulas
+  extends Record<'time' | 'frames', Record<string, (setting: GossipSetting) => Cell>> {
+  readonly caption: string
+}
+
+const TURN_FORMULAS: Formulas = {
+  caption:
+    'g is the interval, and F the peers of a round: the fanout, but at least 3 and ln N. A busy node sends each of them a heartbeat and counts. The order of turns is random, so a count waits up to two passes through all peers. A quiet node sends its counts with the next round.',
+  time: { '2g·(N - 1)/F': (setting) => roundTo(2 * passMs(setting)) },
+  frames: {
+    '2F/g': (setting) => roundTo((2_000 * peersPerRound(setting)) / setting.intervalMs, 1),
+  },
+}
+
+function meshFormulas(nodes: number, keysPerS: number): Formulas {
   const caption = `g is the interval, h the hops (log_(F-1) N for a fanout F above 2, else N/2), δ = ${HOP_MS} ms the average latency of a hop. In each interval a node sends a heartbeat to every other one, and relays to F peers the gossip of the share p of nodes that have new admissions: (N - 1)·(1 + p·F)/g frames. F is the minimum: peers may also select a node that has enough peers already, which adds a fifth to a quarter.`
   const expectedFramesPerS = ({ fanout, intervalMs }: GossipSetting) => {
-    const gossipingShare = 1 - Math.exp(-intervalMs / ADMISSION_INTERVAL_MS / nodes)
+    const gossipingShare = 1 - Math.exp((-intervalMs * keysPerS) / 1_000 / nodes)
     return ((nodes - 1) * (1 + gossipingShare * Math.min(fanout, nodes - 1)) * 1_000) / intervalMs
   }
-  return tableOf({ title, caption }, settings, {
+  return {
+    caption,
+    time: { 'g + hδ': ({ intervalMs, fanout }) => roundTo(relayMs(intervalMs, nodes, fanout)) },
+    frames: { '(N - 1)·(1 + p·F)/g': (setting) => roundTo(expectedFramesPerS(setting), 1) },
+  }
+}
+
+function settingsTable(
+  settings: readonly GossipSetting[],
+  { caption, time, frames }: Formulas,
+): Table {
+  return tableOf({ title: 'Measured and formula', caption }, settings, {
     'interval, ms': ({ intervalMs }) => intervalMs,
     fanout: ({ fanout }) => fanout,
     'all know, ms': ({ p99Ms }) => roundTo(p99Ms),
-    'g + hδ': ({ intervalMs, fanout }) => roundTo(relayMs(intervalMs, nodes, fanout)),
+    ...time,
     'frames/s': ({ messagesPerS }) => roundTo(messagesPerS, 1),
-    '(N - 1)·(1 + p·F)/g': (setting) => roundTo(expectedFramesPerS(setting), 1),
+    ...frames,
     'kB/s': ({ bytesPerS }) => roundTo(bytesPerS / 1_000, 1),
     'bytes per frame': ({ bytesPerS, messagesPerS }) => roundTo(bytesPerS / messagesPerS),
   })

@@ -1,186 +1,173 @@
-import type { ClusterEvent } from '../../../cluster/event.ts'
-import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { KeyHash } from '../../../src/core/limiter/key-hash.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
 import { READY_MS } from '../../engine/experiment.ts'
 import type { NetworkOptions } from '../../engine/network/network.ts'
-import { Simulation, START_MS } from '../../engine/simulation.ts'
+import { Simulation } from '../../engine/simulation.ts'
+import type { KeyRequest } from '../forecast/own-cluster.ts'
+import { rowsForKeys, sendOtherKeys } from '../other-keys.ts'
+import { type GossipSettings, passMs } from '../protocol.ts'
 import { sentTraffic } from '../sent-traffic.ts'
-import { curveOf, mean } from '../statistics.ts'
+import { curveOf, mean, quantile } from '../statistics.ts'
+import { AdmissionTracker, type Delivery } from './admission-tracker.ts'
 
-/** The admissions of a measurement in an otherwise idle cluster. */
-export interface PropagationOptions {
+/** A healthy cluster with a steady load. */
+export interface PropagationOptions extends GossipSettings {
   readonly seed: number
-  readonly nodes: number
-  readonly network?: Partial<Omit<NetworkOptions, 'random'>>
-  readonly gossipIntervalMs?: number
-  /** How many nodes hold each key. Default: all. */
-  readonly copies?: CopiesWanted
-  /** Number of admissions. Each takes one token of a new key at the key's owner. */
-  readonly admissions: number
-  /** Average time between two admissions. */
-  readonly everyMs: number
-  /** The longest time to wait after the last admission. */
-  readonly waitMs: number
+  readonly network?: Partial<Omit<NetworkOptions, 'random' | 'fanout'>>
+  readonly rule?: Rule
+  readonly cost?: number
+  /** New keys that send one request each. */
+  readonly keysPerS: number
+  /** Further requests, which repeat with new keys after each period. */
+  readonly repeated?: RepeatedRequests | undefined
 }
 
-/** How admissions propagated. */
-export interface Propagation {
-  /**
-   * For each admission: the times after which the other nodes learnt of it, in increasing order.
-   * Nodes that never did are missing.
-   */
-  readonly delaysMs: readonly (readonly number[])[]
-  readonly nodes: number
-  /** How many nodes hold each key, its owner included. Only these learn of an admission. */
+export interface RepeatedRequests {
+  readonly requests: readonly KeyRequest[]
+  readonly periodMs: number
+}
+
+/** How the admissions of a cluster have reached the nodes that hold their keys. */
+export interface Deliveries extends GossipSettings {
+  readonly deliveries: readonly Delivery[]
+  /** How many nodes hold each key, its owner included. */
   readonly holders: number
-  /** Those of the times at which anti-entropy delivered the counts, because gossip had failed. */
-  readonly repairsMs: readonly number[]
-  /** How often a node starts to compare its counts with a peer, per second during the admissions. */
+}
+
+/** The rates are those of one node. */
+export interface Propagation extends Deliveries {
+  /** How often it starts to compare its counts with a peer. */
   readonly comparisonsPerS: number
-  /** Frames per node and second during the admissions, relayed ones included. */
+  /** With relayed frames, but without forwarded checks and their replies. */
   readonly messagesPerS: number
   readonly bytesPerS: number
 }
 
-/**
- * Slices end after 3 s and are kept for 22 s, which is long enough for anti-entropy. Each key is
- * requested once, so the limit is never reached.
- */
+/** One request is far below this limit, and its count outlasts the wait in any cluster. */
 const RULE: Rule = {
   name: 'sown',
-  limits: [{ rate: { count: 100, periodMs: 10_000 }, burst: 100 }],
+  limits: [{ rate: { count: 100, periodMs: 600_000 }, burst: 100 }],
 }
+export const PROPAGATION_LIMIT_TEXT = '100 in 10 minutes'
 
-const POLL_MS = 100
+const ADMISSIONS_WANTED = 300
+/** A sample of this size is enough for the 99th percentile. */
+const FOLLOWED_ADMISSIONS = 1_000
+const MEASURED_MS_MAX = 20_000
+const MEASURED_ROUNDS_MIN = 4
+/** Two rounds of anti-entropy, with time to spare. */
+const REPAIR_MS = 15_000
 
-/** An admission that some nodes do not know of yet. */
-interface TrackedAdmission {
-  readonly owner: NodeId
-  readonly hash: KeyHash
-  readonly atMs: number
-  readonly delaysMs: number[]
-  readonly uninformedNodes: Set<NodeId>
-  readonly repairsMs: number[]
+/** A report and then a count may each wait for two passes, because the order of turns is random. */
+export function deliveryMsMax(settings: GossipSettings): number {
+  return 4 * passMs(settings) + REPAIR_MS
 }
 
 /**
- * Causes admissions at all phases of the gossip interval, and records when each node first holds a
- * count of each one. The times are exact, because a node is checked whenever it reports new counts.
+ * Measures how long admissions take to reach all holders. The load begins one pass earlier, and lasts until
+ * the last one has arrived: counts wait for each other, so a short load would look too fast.
  */
 export function measurePropagation(options: PropagationOptions): Propagation {
-  const { nodes, admissions, everyMs, waitMs, gossipIntervalMs } = options
-  // With a longer interval the cluster needs longer to become ready.
-  const readyMs = READY_MS + 8 * (gossipIntervalMs ?? 0)
+  const { seed, nodes, fanout, keysPerS, repeated, rule = RULE, cost = 1 } = options
+  const { gossipIntervalMs = GOSSIP_INTERVAL_MS } = options
+  const measuredMs = Math.max(
+    MEASURED_ROUNDS_MIN * gossipIntervalMs,
+    passMs(options),
+    repeated?.periodMs ?? Math.min(MEASURED_MS_MAX, (1_000 * ADMISSIONS_WANTED) / keysPerS),
+  )
+  const loadMs = passMs(options) + measuredMs + deliveryMsMax(options)
+  const repeatedKeys = new Set(repeated?.requests.map(({ key }) => key)).size
+  const allKeysPerS = keysPerS + (1_000 * repeatedKeys) / (repeated?.periodMs ?? 1)
+  const ofFanout = fanout === undefined ? {} : { fanout }
   const world = new Simulation({
-    ...options,
-    rules: [RULE],
-    keysMax: 2 * admissions + 64,
-    copies: options.copies ?? 'all',
+    seed,
+    nodes,
+    gossipIntervalMs,
+    network: { ...options.network, ...ofFanout },
+    rules: [rule],
+    keysMax: rowsForKeys(allKeysPerS, loadMs, nodes) + 64,
+    recordsAnswers: false,
   })
-  world.runUntil(readyMs)
-  const random = world.randomStream('sowing')
-  const trackedAdmissions: TrackedAdmission[] = []
-  const pending = new Set<TrackedAdmission>()
+  // Nothing reads the ledger, and a thousand nodes would fill it with millions of entries.
+  world.addObserver({ onInterval: () => world.ledger.entries.splice(0) })
+  // With a longer interval the cluster needs longer to become ready.
+  world.runUntil(READY_MS + 8 * gossipIntervalMs)
+  sendOtherKeys(world, { rule: rule.name, cost, perS: keysPerS })
+  if (repeated !== undefined) sendRepeatedly(world, rule.name, cost, repeated)
+  world.runFor(passMs(options))
+  const oneIn = Math.max(1, Math.floor((allKeysPerS * measuredMs) / 1_000 / FOLLOWED_ADMISSIONS))
+  const tracker = new AdmissionTracker(world, rule.name, oneIn)
+  const traffic = measureTraffic(world, measuredMs)
+  const deliveries = tracker.finish(deliveryMsMax(options))
+  return { nodes, gossipIntervalMs, ...ofFanout, holders: tracker.holders, deliveries, ...traffic }
+}
+
+function sendRepeatedly(
+  world: Simulation,
+  rule: string,
+  cost: number,
+  { requests, periodMs }: RepeatedRequests,
+): void {
+  const random = world.randomStream('origins')
+  const sendPeriod = (period: number) => {
+    for (const { atMs, key } of requests) {
+      const node = world.nodeIds[random.nextInt(world.nodeIds.length)] as NodeId
+      world.scheduleAt(world.nowMs + atMs, () =>
+        world.sendRequest(node, { rule, key: `${key} ${period}`, cost }),
+      )
+    }
+    world.scheduleAt(world.nowMs + periodMs, () => sendPeriod(period + 1))
+  }
+  sendPeriod(0)
+}
+
+function measureTraffic(world: Simulation, forMs: number): Omit<Propagation, keyof Deliveries> {
+  const excluded = { ...sentTraffic(world) }
   let digests = 0
   world.addObserver({
-    onEvent: (node, event) => onCountsLearnt(world, pending, node, event),
-    onSend(_, { message }) {
-      if (message.type === 'digest') digests += 1
+    onSend(_, { message: { type } }, frameBytes) {
+      if (type === 'digest') digests += 1
+      if (type !== 'forward' && type !== 'reply') return
+      excluded.messages += 1
+      excluded.bytes += frameBytes
     },
   })
-  for (let index = 0; index < admissions; index += 1) {
-    const atMs = START_MS + readyMs + index * everyMs + random.nextInt(Math.ceil(everyMs))
-    world.scheduleAt(atMs, () => {
-      const tracked = admitTracked(world, `sown ${index}`)
-      trackedAdmissions.push(tracked)
-      pending.add(tracked)
-    })
-  }
-  const before = sentTraffic(world)
-  const loadMs = admissions * everyMs
-  world.runUntil(readyMs + loadMs)
-  const after = sentTraffic(world)
-  const perNodeAndS = 1_000 / loadMs / nodes
-  const comparisonsPerS = digests * perNodeAndS
-  for (let waitedMs = 0; waitedMs < waitMs && pending.size > 0; waitedMs += POLL_MS) {
-    world.runFor(POLL_MS)
-  }
+  world.runFor(forMs)
+  const { messages, bytes } = sentTraffic(world)
+  const perNodeAndS = 1_000 / forMs / world.nodeIds.length
   return {
-    delaysMs: trackedAdmissions.map((tracked) => tracked.delaysMs),
-    nodes,
-    holders: holdersOf(world, world.nodeIds[0] as NodeId, 0).length,
-    repairsMs: trackedAdmissions.flatMap((tracked) => tracked.repairsMs),
-    comparisonsPerS,
-    messagesPerS: (after.messages - before.messages) * perNodeAndS,
-    bytesPerS: (after.bytes - before.bytes) * perNodeAndS,
+    comparisonsPerS: digests * perNodeAndS,
+    messagesPerS: (messages - excluded.messages) * perNodeAndS,
+    bytesPerS: (bytes - excluded.bytes) * perNodeAndS,
   }
 }
 
-function holdersOf(world: Simulation, judge: NodeId, hashHi: number): readonly NodeId[] {
-  const { membership, replicaSets } = world.host(judge).node.replica
-  return membership.mode.isPartial ? replicaSets.replicas(hashHi) : world.liveNodes
-}
-
-function admitTracked(world: Simulation, key: string): TrackedAdmission {
-  const owner = world.ownerOf(RULE.name, key)
-  world.sendRequest(owner, { rule: RULE.name, key, cost: 1 })
-  const hash = world.keyHash(RULE.name, key)
-  const uninformedNodes = new Set(holdersOf(world, owner, hash.hi).filter((id) => id !== owner))
-  return {
-    owner,
-    hash,
-    atMs: world.nowMs,
-    delaysMs: [],
-    uninformedNodes,
-    repairsMs: [],
-  }
-}
-
-function onCountsLearnt(
-  world: Simulation,
-  pending: Set<TrackedAdmission>,
-  node: NodeId,
-  event: ClusterEvent,
-): void {
-  if (
-    event.type !== 'counts_repaired' &&
-    !(event.type === 'counts_merged' && event.result.raised > 0)
-  )
-    return
-  const table = world.host(node).node.limiter.rule(RULE.name)?.store.table
-  for (const tracked of pending) {
-    if (event.type === 'counts_merged' && event.from !== tracked.owner) continue
-    if (
-      !tracked.uninformedNodes.has(node) ||
-      table?.find(tracked.hash.hi, tracked.hash.lo) === NO_ROW
-    )
-      continue
-    tracked.uninformedNodes.delete(node)
-    if (event.type === 'counts_repaired') tracked.repairsMs.push(world.nowMs - tracked.atMs)
-    tracked.delaysMs.push(world.nowMs - tracked.atMs)
-    if (tracked.uninformedNodes.size === 0) pending.delete(tracked)
-  }
-}
-
-/**
- * For each admission that reached all holders: the time until the last one knew. In increasing order.
- */
-export function fullPropagationMs({ delaysMs, holders }: Propagation): number[] {
-  return delaysMs
-    .filter((times) => times.length === holders - 1)
-    .map((times) => times.at(-1) ?? 0)
+/** For each admission: the time until the holders no longer differ about it. In increasing order. */
+export function fullPropagationMs({ deliveries }: Deliveries): number[] {
+  return deliveries
+    .filter(({ outcome }) => outcome !== 'missing')
+    .map(({ totalMs }) => totalMs)
     .sort((a, b) => a - b)
+}
+
+export function meanMs(run: Deliveries): number {
+  return mean(fullPropagationMs(run))
+}
+
+export function p99Ms(run: Deliveries): number {
+  return quantile(fullPropagationMs(run), 0.99)
+}
+
+export function shareOf({ deliveries }: Deliveries, wanted: Delivery['outcome']): number {
+  return mean(deliveries.map(({ outcome }) => Number(outcome === wanted)))
 }
 
 /** The admissions of several runs of one cluster, as if they were one run. */
 export function pooled(runs: readonly Propagation[]): Propagation {
   return {
     ...(runs[0] as Propagation),
-    delaysMs: runs.flatMap(({ delaysMs }) => delaysMs),
-    repairsMs: runs.flatMap(({ repairsMs }) => repairsMs),
+    deliveries: runs.flatMap(({ deliveries }) => deliveries),
     comparisonsPerS: mean(runs.map(({ comparisonsPerS }) => comparisonsPerS)),
     messagesPerS: mean(runs.map(({ messagesPerS }) => messagesPerS)),
     bytesPerS: mean(runs.map(({ bytesPerS }) => bytesPerS)),
@@ -194,7 +181,10 @@ export function knownShareCurve(
   runs: readonly Propagation[],
   untilMs: number,
 ): ReturnType<typeof curveOf> {
-  const timed = runs.map((run) => ({ timesMs: fullPropagationMs(run), count: run.delaysMs.length }))
+  const timed = runs.map((run) => ({
+    timesMs: fullPropagationMs(run),
+    count: run.deliveries.length,
+  }))
   const samples = Array.from({ length: CURVE_STEPS + 1 }, (_, step) => {
     const x = (untilMs * step) / CURVE_STEPS
     const values = timed.map(({ timesMs, count }) => timesMs.filter((ms) => ms <= x).length / count)

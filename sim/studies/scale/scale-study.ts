@@ -53,7 +53,7 @@ export const scaleStudy: Study = {
     const { burst, rate } = SCALE_LIMIT
     return {
       title: 'Accuracy of a cluster, by its size',
-      lead: `${formatNumber(KEYS)} keys are limited to ${rate.count} tokens a minute with a burst of ${burst} for the whole cluster, and clients send ${formatNumber(CHECKS_PER_NODE_PER_S)} checks per second to every node. Each key has one owner at any size. Up to 8 nodes every node holds every key. In larger clusters three nodes hold each key, and only the size of heartbeats grows.`,
+      lead: `${formatNumber(KEYS)} keys are limited to ${rate.count} tokens a minute with a burst of ${burst} for the whole cluster, and clients send ${formatNumber(CHECKS_PER_NODE_PER_S)} checks per second to every node. Each key has one owner at any size. Up to 8 nodes every node holds every key. In larger clusters three nodes hold each key, and heartbeats grow with the size. So does the time until replicas know of an admission, which the study convergence measures.`,
       facts: [
         {
           label: `accuracy of ${formatNumber(largest.nodes)} nodes without faults`,
@@ -106,7 +106,7 @@ function trafficFigure(traffic: readonly ReplicationTraffic[]): Figure {
   return {
     id: 'telling',
     title: 'Traffic of each node for its own keys',
-    caption: `Every node owns ${KEYS_PER_NODE} active keys, and no checks are forwarded. Above 8 nodes three nodes hold each key, so the traffic for counts does not depend on the cluster's size.`,
+    caption: `Every node owns ${KEYS_PER_NODE} active keys, and no checks are forwarded. Above 8 nodes three nodes hold each key, so the traffic for counts does not grow with the cluster. Instead, each replica waits longer for its turn.`,
     spec: lineChart({
       x: NODES_AXIS,
       y: { title: 'KiB sent per node and second', scale: 'log' },

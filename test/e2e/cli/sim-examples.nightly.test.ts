@@ -29,6 +29,7 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
     expect(inOneLine(partition)).toContain(inOneLine(shown))
   }
   expect(logged).toContain('50 requests of 1 key')
+  expect(inOneLine(convergence ?? '')).toContain('serves its 23 peers in turn')
   expect(convergence).toContain('--gossip-interval-ms')
   expect(inOneLine(deployment ?? '')).toContain('may use 100m, and 6 are replaced at a time')
   expect(overshoot).toContain('largest excess')

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { demoRule } from '../../../sim/scenarios/scenario.ts'
 import { convergenceStudy, sizesUpTo } from '../../../sim/studies/propagation/convergence-study.ts'
+import { delayFindings } from '../../../sim/studies/propagation/delay-findings.ts'
 import {
   hopCount,
   pushRounds,
@@ -8,38 +10,37 @@ import {
 import { gossipStudy } from '../../../sim/studies/propagation/gossip-study.ts'
 import {
   fullPropagationMs,
+  meanMs,
   measurePropagation,
+  shareOf,
 } from '../../../sim/studies/propagation/propagation.ts'
 import { recoveryTimeMs } from '../../../sim/studies/propagation/recovery.ts'
 import { mean, quantile } from '../../../sim/studies/statistics.ts'
 import { columnOf, runStudy } from './study-samples.ts'
 
-// A larger cluster still compares counts after its start, and so delivers some before gossip does.
-const load = { seed: 1, nodes: 8, admissions: 100, everyMs: 40, waitMs: 3_000 }
+const load = { seed: 1, nodes: 8, keysPerS: 25 }
 
 describe('gossip about an admission', () => {
   const spread = measurePropagation(load)
   const times = fullPropagationMs(spread)
 
   test('reaches all nodes after half an interval on average, and about one at most', () => {
-    expect(times).toHaveLength(100)
+    expect(times.length).toBeGreaterThan(295)
     expect(mean(times)).toBeGreaterThan(200)
     expect(mean(times)).toBeLessThan(310)
     expect(times.at(-1)).toBeLessThan(1.1 * 500 + 10 + 4 * 2)
-    expect(spread.repairsMs).toEqual([])
+    expect(shareOf(spread, 'sent')).toBe(1)
   })
 
   test('needs few hops, even while older gossip is in flight', () => {
-    const dense = measurePropagation({ ...load, admissions: 400, everyMs: 3 })
-    for (const heard of dense.delaysMs) {
-      expect((heard.at(-1) ?? 0) - (heard[0] ?? 0)).toBeLessThan(12)
-    }
+    const dense = measurePropagation({ ...load, keysPerS: 333 })
+    for (const { networkMs } of dense.deliveries) expect(networkMs).toBeLessThan(12)
   })
 
   test('takes longer with loss, and anti-entropy delivers the rest', () => {
     const lossy = measurePropagation({ ...load, network: { gossipLoss: 0.3 } })
-    expect(fullPropagationMs(lossy)).toHaveLength(100)
-    expect(lossy.repairsMs.length).toBeGreaterThan(50)
+    expect(shareOf(lossy, 'missing')).toBe(0)
+    expect(shareOf(lossy, 'repaired')).toBeGreaterThan(0.5)
     expect(mean(fullPropagationMs(lossy))).toBeGreaterThan(mean(times) + 50)
   })
 })
@@ -76,15 +77,16 @@ test('quantiles are by nearest rank', () => {
 
 test('the convergence study measures what its formulas say, at all sizes up to the maximum', () => {
   expect([sizesUpTo(), sizesUpTo(50), sizesUpTo(3)]).toEqual([
-    [3, 10, 30, 100],
-    [3, 10, 30, 50],
+    [3, 8, 10, 30, 100],
+    [3, 8, 10, 30, 50],
     [3],
   ])
   const report = runStudy(convergenceStudy, { seed: 1, nodes: 10, seeds: 1 })
-  const measured = columnOf(report, 'Time until all nodes know', 'mean')
-  const formula = columnOf(report, 'Time until all nodes know', 'g/2 + hδ')
-  expect(measured).toHaveLength(2)
-  for (const [row, ms] of measured.entries()) {
+  const measured = columnOf(report, 'Time until all holders know', 'mean')
+  const formula = columnOf(report, 'Time until all holders know', 'g/2 + hδ')
+  expect(columnOf(report, 'Time until all holders know', 'holders')).toEqual([3, 8, 3])
+  expect(measured[2]).toBeGreaterThan(1.7 * Number(measured[1]))
+  for (const [row, ms] of measured.slice(0, 2).entries()) {
     expect(Math.abs(Number(ms) - Number(formula[row]))).toBeLessThan(30)
   }
 })
@@ -113,10 +115,33 @@ test('the gossip study measures what its formulas say, and stays within its boun
   }
 })
 
+test('in a busy large cluster, the time grows with the size and falls with the fanout', () => {
+  const busy = (nodes: number, fanout: number) =>
+    meanMs(measurePropagation({ seed: 1, nodes, fanout, keysPerS: 20 * nodes }))
+  const usual = busy(24, 3)
+  expect(usual).toBeGreaterThan(1.7 * busy(12, 3))
+  expect(usual).toBeGreaterThan(1.7 * busy(24, 6))
+})
+
 test('more loss of gossip causes more comparisons, which repair a missed count sooner', () => {
-  const cluster = { seed: 1, nodes: 30, admissions: 200, everyMs: 30, waitMs: 15_000 }
-  const low = measurePropagation({ ...cluster, network: { gossipLoss: 0.1 } })
-  const high = measurePropagation({ ...cluster, network: { gossipLoss: 0.3 } })
+  const low = measurePropagation({ ...load, network: { gossipLoss: 0.1 } })
+  const high = measurePropagation({ ...load, network: { gossipLoss: 0.3 } })
+  const repairMs = (run: typeof low) =>
+    meanMs({ ...run, deliveries: run.deliveries.filter(({ outcome }) => outcome === 'repaired') })
   expect(high.comparisonsPerS).toBeGreaterThan(2 * low.comparisonsPerS)
-  expect(mean(high.repairsMs)).toBeLessThan(mean(low.repairsMs))
+  expect(repairMs(high)).toBeLessThan(repairMs(low))
+})
+
+test('the counts of a short limit can expire before their turn, and are not missing', () => {
+  const run = measurePropagation({ seed: 1, nodes: 30, keysPerS: 400, rule: demoRule('share') })
+  expect(shareOf(run, 'missing')).toBe(0)
+  expect(delayFindings([run])[1]?.text).toContain('expire on their way')
+})
+
+test('each check that is admitted at once is followed through its report', () => {
+  const rule = { ...demoRule('share'), overshoot: { tokens: 40 } }
+  const requests = Array.from({ length: 60 }, (_, at) => ({ atMs: 50 * at, key: `${at % 3}` }))
+  const run = measurePropagation({ ...load, rule, repeated: { requests, periodMs: 3_000 } })
+  expect(shareOf(run, 'sent')).toBeGreaterThan(0.99)
+  expect(mean(run.deliveries.map(({ reportMs }) => reportMs))).toBeGreaterThan(50)
 })
