@@ -71,6 +71,15 @@ export class NetworkLinks {
     ip('-n', this.#space('switch'), 'link', 'set', `to-${name}`, 'up')
   }
 
+  /** Moves these cables to a switch of their own, for good. Their nodes then reach only each other. */
+  separate(names: readonly string[]): void {
+    const bridge = `side-${names[0]}`
+    const moves = names.map((name) => `link set to-${name} master ${bridge}\n`)
+    // One process moves all cables at nearly the same time.
+    const input = `link add ${bridge} up type bridge\n${moves.join('')}`
+    execFileSync('ip', ['-n', this.#space('switch'), '-batch', '-'], { input })
+  }
+
   readonly remove = (): void => {
     process.off('exit', this.remove)
     for (const space of this.#made.splice(0)) {
