@@ -8,7 +8,7 @@ import { freePorts } from '../chaos/free-ports.ts'
 import { readRepositoryFile } from '../deploy/read-file.ts'
 import { sendJson } from '../support/http/json-requests.ts'
 import { listenLocally } from '../support/http/test-servers.ts'
-import { example } from '../support/manual/page-examples.ts'
+import { example, inlineCodeOf } from '../support/manual/page-examples.ts'
 import { stopProcess } from '../support/processes/real-node.ts'
 import { clusterOfTest } from '../support/processes/test-clusters.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -17,6 +17,7 @@ import { runIn } from './install.ts'
 const docs = 'docs/applications/spring-boot.md'
 const interceptor = example(docs, 'java', 'record WeirInterceptor')
 const timeout = 600_000
+const SPRING_PORT = '8080'
 const ORIGIN = 'https://app.example.test'
 const RULES = `version: 1
 tiers:
@@ -54,11 +55,11 @@ async function startApplication(nodes: readonly string[], ...options: string[]) 
   const [port] = await freePorts(1)
   const words = [
     ...['-XX:TieredStopAtLevel=1', '-jar', 'target/application-1.jar', ...options],
-    ...['--server.address=127.0.0.1', `--server.port=${port}`],
+    '--server.address=127.0.0.1',
     // The interceptor also sees the dispatch to this page.
     '--spring.web.error.path=/api/error',
   ]
-  const env = { ...process.env, WEIR_URL: nodes.join() }
+  const env = { ...process.env, SERVER_PORT: `${port}`, WEIR_URL: nodes.join() }
   const child = spawn('java', words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => stopProcess(child, 'SIGKILL'))
   let log = ''
@@ -82,6 +83,13 @@ async function startApplication(nodes: readonly string[], ...options: string[]) 
 
 test('the interceptor has at most 40 lines', () => {
   expect(interceptor.trimEnd().split('\n').length).toBeLessThanOrEqual(40)
+})
+
+test('the page gives the application another port than its sidecar', () => {
+  const variables = inlineCodeOf(docs).join(' ')
+  const [, port = SPRING_PORT] = /SERVER_PORT=(\d+)/.exec(variables) ?? []
+  const [, url = ''] = /WEIR_URL=(\S+)/.exec(variables) ?? []
+  expect(port).not.toBe(new URL(url).port)
 })
 
 test('each request counts once under its plan', { timeout }, async () => {
