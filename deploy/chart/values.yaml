@@ -2,7 +2,7 @@
 
 # Choose `sidecar` if you can: docs/start/is-weir-for-me.md#which-way-to-run-it
 # sidecar:   a node in each pod of an application. `helm get notes` shows what to add to the pod. A chart
-#            that depends on this one can include the template `weir.sidecar`. Needs Kubernetes 1.29
+#            that depends on this one can `include "weir.sidecar" .`, as deploy/sidecar does. Needs Kubernetes 1.29
 # cluster:   a few separate nodes for all applications (StatefulSet). It is the default because it needs
 #            no change to your pods. `helm test` asks the Service for a node that is ready
 # daemonset: a node on each machine, which answers the applications there
@@ -87,7 +87,10 @@ networkPolicy:
 sidecar:
   # The ports of the application itself. The network policy closes all others of its pods.
   # applicationPorts: [3000]
-  # Where the node answers the application, if 8080 is in use.
+  # Where the node answers the application, if 8080 is in use. It also takes 4001 for other nodes, 9090 for its
+  # admin listener, and the first port from 4002 that is not named here for probes and metrics. To move that
+  # one, set `env.WEIR_RLS_METRICS`, such as ":4100". With `none`, or with client certificates, probes start a
+  # process instead, which slows down a start with little processor time.
   port: 8080
 
 # For the Prometheus Operator, and for Grafana with a sidecar that finds dashboards.
@@ -137,7 +140,7 @@ backups:
   # travel unencrypted.
   tokenSecretName: ""
 
-# 250m is about twice what a sidecar needs in a deployment: docs/operation/overload.md#sizing.
+# A sidecar with few checks and keys needs less, as in deploy/sidecar: docs/operation/overload.md#sizing.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 512Mi }

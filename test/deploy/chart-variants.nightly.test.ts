@@ -1,12 +1,7 @@
-import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { run } from '../../src/cli/program.ts'
-import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { createNode } from '../../src/index.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
-import { RecordedTerminal } from '../cli/recorded-terminal.ts'
-import { renderApplication } from './application-chart.ts'
-import { CHART, HELM_MS_MAX, helm, missingHelm, podVariables, RenderedChart } from './chart.ts'
+import { CHART, HELM_MS_MAX, helm, missingHelm, RenderedChart } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'
 
 let missing: string | undefined
@@ -15,69 +10,6 @@ beforeAll(() => {
 }, HELM_MS_MAX)
 beforeEach(({ skip }) => {
   if (missing !== undefined) skip(missing)
-})
-
-describe('a sidecar', () => {
-  function sidecarOf(values: string) {
-    const rendered = renderApplication(values)
-    const { metadata, spec } = rendered.get('Deployment', 'shop').spec.template
-    const [container] = spec.initContainers
-    const variables = podVariables(container.env, '10.0.0.7', 'shop-0')
-    const { options, warnings } = loadConfiguration({ flags: {}, variables })
-    expect(warnings).toEqual([])
-    return { rendered, labels: metadata.labels, pod: spec, container, options }
-  }
-
-  test('answers only its application, and ends after it', () => {
-    const { rendered, labels, pod, container, options } = sidecarOf(
-      'sidecar: { port: 8085, applicationPorts: [3000] }',
-    )
-    expect(options).toMatchObject({
-      listen: ['127.0.0.1:8085'],
-      seeds: ['weir-peers:4001'],
-      drainMs: 0,
-    })
-    expect(rendered.get('Service', 'weir-peers').spec.selector).toEqual(labels)
-    expect(container.restartPolicy).toBe('Always')
-    expect(pod.terminationGracePeriodSeconds).toBeGreaterThan(20)
-    const mounted = container.volumeMounts.map(({ name }: { name: string }) => name)
-    expect(pod.volumes.map(({ name }: { name: string }) => name).sort()).toEqual(mounted.sort())
-    const { podSelector, ingress } = rendered.get('NetworkPolicy').spec
-    expect(podSelector.matchLabels).toEqual(labels)
-    expect(ingress).toEqual([
-      { ports: [{ port: 4001 }, { port: 15008 }], from: [{ podSelector }] },
-      { ports: [{ port: 3000 }, { port: 15008 }] },
-    ])
-  })
-
-  test('starts the application when the node is ready', async () => {
-    const node = await createNode({
-      rules: 'version: 1\nrules: [{ name: a, limits: [{ rate: 1/s }] }]',
-    })
-    const admin = (await node.listenAdmin('127.0.0.1:0')).replace('http://', '')
-    const { container } = sidecarOf(
-      `sidecar: { applicationPorts: [] }, env: { WEIR_ADMIN: "${admin}" }`,
-    )
-    const [program, ...words] = container.startupProbe.exec.command
-    expect(program).toBe('weir')
-    const terminal = new RecordedTerminal(podVariables(container.env, '10.0.0.7'))
-    const probe = () => run(words, terminal)
-    await expect.poll(probe).toBe('ok')
-    node.drain()
-    expect(await probe()).toBe('unwell')
-    await node.close()
-    expect(await probe()).toBe('unreachable')
-  })
-
-  test('lets Prometheus read its metrics, if there is a monitor', () => {
-    const { rendered, options } = sidecarOf(
-      'sidecar: { applicationPorts: [] }, monitoring: { serviceMonitor: true }',
-    )
-    expect(options.listen).toEqual([':8080'])
-    expect(rendered.get('NetworkPolicy').spec.ingress[1]).toMatchObject({
-      ports: [{ port: 8080 }, { port: 15008 }],
-    })
-  })
 })
 
 test('in one node per machine, applications ask the one of their machine', () => {

@@ -79,4 +79,26 @@
 {{- if and (eq .Values.mode "sidecar") .Values.networkPolicy.enabled (not (hasKey .Values.sidecar "applicationPorts")) }}
 {{- fail "sidecar.applicationPorts: list the ports of your application, such as [3000], because the network policy closes all others of its pods. [] if it has none, or a policy of its own opens them" }}
 {{- end }}
+{{- if eq .Values.mode "sidecar" }}{{ include "weir.checkPorts" . }}{{ end }}
+{{- end }}
+
+{{- /* The containers of a pod share its ports. */}}
+{{- define "weir.checkPorts" }}
+{{- $uses := dict "4001" "other nodes: choose another port" }}
+{{- /* An admin listener beyond loopback may be listed on purpose, so that the network policy opens it. */}}
+{{- if not (or (include "weir.options" . | fromJson).WEIR_ADMIN .Values.envFrom) }}
+{{- $_ := set $uses "9090" "its admin listener: set env.WEIR_ADMIN, such as 127.0.0.1:9095" }}
+{{- end }}
+{{- if .Values.redis.enabled }}{{ $_ := set $uses "6380" "redis.enabled: choose another port" }}{{ end }}
+{{- if .Values.rls.enabled }}{{ $_ := set $uses "8081" "rls.enabled: choose another port" }}{{ end }}
+{{- $own := include "weir.port" . }}
+{{- with get $uses $own }}
+{{- fail (printf "sidecar.port: the sidecar uses port %s for %s" $own .) }}
+{{- end }}
+{{- $_ := set $uses $own "checks: set sidecar.port to a free port, and let the application ask Weir there" }}
+{{- range $port := .Values.sidecar.applicationPorts }}
+{{- with get $uses (toString $port) }}
+{{- fail (printf "sidecar.applicationPorts: the sidecar uses port %v for %s" $port .) }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -128,14 +128,21 @@ imagePullPolicy: {{ . }}
 {{ if eq .Values.mode "sidecar" }}{{ .Values.sidecar.port }}{{ else }}8080{{ end }}
 {{- end }}
 
-{{- /* What a Deployment or StatefulSet of an application needs for its sidecar. */}}
+{{- /* What a Deployment or StatefulSet of an application needs for its sidecar. A parent chart passes `.`. */}}
 {{- define "weir.sidecar" -}}
+{{- with (.Subcharts).weir | default . }}
+{{- if not (and (.Values).mode (.Values).sidecar) }}
+{{- fail "weir.sidecar: pass `$`, or `$.Subcharts.ALIAS` if Weir's chart has an alias" }}
+{{- end -}}
 spec:
   template:
     metadata:
       labels: { {{ include "weir.selector" . }} }
-      # The proxy of a service mesh must start before the node, and end after it.
-      annotations: {{- include "weir.meshAnnotations" . | nindent 8 }}
+      annotations:
+        # Otherwise this volume keeps the cluster autoscaler from removing the machine.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: weir-data
+        # The proxy of a service mesh must start before the node, and end after it.
+        {{- include "weir.meshAnnotations" . | nindent 8 }}
     spec:
       # 30 s for the application, then 20 s for the node.
       terminationGracePeriodSeconds: 50
@@ -145,4 +152,5 @@ spec:
         {{- include "weir.container" . | nindent 8 }}
       volumes:
         {{- include "weir.volumes" . | nindent 8 }}
+{{- end }}
 {{- end }}

@@ -23,6 +23,13 @@
 {{- $_ := set $options "WEIR_TLS_CLIENT_CA" "/run/secrets/weir-certificate/ca.crt" }}
 {{- end }}
 {{- end }}
+{{- /* The kubelet cannot reach loopback. This listener has only probes and metrics, at the first free port. */}}
+{{- if and (eq .Values.mode "sidecar") (not .Values.tls.requireClientCertificate) }}
+{{- $used := append (.Values.sidecar.applicationPorts | default list) .Values.sidecar.port | toStrings }}
+{{- $port := 4002 }}
+{{- range $used }}{{ if has (toString $port) $used }}{{ $port = add1 $port }}{{ end }}{{ end }}
+{{- $_ := set $options "WEIR_RLS_METRICS" (printf ":%d" $port) }}
+{{- end }}
 {{- range $variable, $value := .Values.env }}
 {{- $_ := set $options $variable $value }}
 {{- end }}

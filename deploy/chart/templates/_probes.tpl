@@ -15,20 +15,42 @@
 
 {{- define "weir.defaultProbes" -}}
 {{- $hasTls := include "weir.hasTls" . }}
-{{- $command := "exec: { command: [weir, doctor, --ready] }, timeoutSeconds: 5" }}
+{{- $command := "exec: { command: [weir, doctor, --ready] }" }}
 {{- if eq .Values.mode "sidecar" }}
-{{- /* The application starts when the node is ready. `httpGet` never reaches a listener on loopback. */}}
-{{- /* It links with all others first, which takes minutes in a large fleet with little processor time. */}}
-startupProbe: { {{ $command }}, periodSeconds: 2, failureThreshold: 300 }
-{{- else if and $hasTls (include "weir.options" . | fromJson).WEIR_TLS_CLIENT_CA }}
+{{- /* The application starts when the node has linked with all others. That can take minutes in a large fleet. */}}
+{{- $startup := "timeoutSeconds: 5, periodSeconds: 2, failureThreshold: 300" }}
+{{- /* Only a minute without any answer restarts a node. One that hangs ignores SIGTERM. */}}
+{{- $kill := "terminationGracePeriodSeconds: 5" }}
+{{- with include "weir.probePort" . }}
+{{- $port := printf "port: %s, scheme: %s" . (empty $hasTls | ternary "HTTP" "HTTPS") }}
+startupProbe: { httpGet: { path: /readyz, {{ $port }} }, {{ $startup }} }
+livenessProbe: { httpGet: { path: /livez, {{ $port }} }, timeoutSeconds: 10, periodSeconds: 10, failureThreshold: 6, {{ $kill }} }
+{{- else }}
+{{- /* A command is expensive, so it runs less often. A split does not end readiness. */}}
+startupProbe: { {{ $command }}, {{ $startup }} }
+livenessProbe: { {{ $command }}, timeoutSeconds: 30, periodSeconds: 30, failureThreshold: 4, {{ $kill }} }
+{{- end }}
+{{- else if include "weir.needsClientCertificate" . }}
 {{- /* The kubelet has no client certificate. */}}
 startupProbe: { tcpSocket: { port: http }, periodSeconds: 2, failureThreshold: 60 }
 livenessProbe: { tcpSocket: { port: http } }
-readinessProbe: { {{ $command }}, periodSeconds: 10 }
+readinessProbe: { {{ $command }}, timeoutSeconds: 5, periodSeconds: 10 }
 {{- else }}
 {{- $port := empty $hasTls | ternary "port: http" "port: http, scheme: HTTPS" }}
 startupProbe: { httpGet: { path: /livez, {{ $port }} }, periodSeconds: 2, failureThreshold: 60 }
 livenessProbe: { httpGet: { path: /livez, {{ $port }} } }
 readinessProbe: { httpGet: { path: /readyz, {{ $port }} }, periodSeconds: 5 }
 {{- end }}
+{{- end }}
+
+{{- /* The port at which the kubelet can ask a sidecar, or nothing. */}}
+{{- define "weir.probePort" -}}
+{{- $address := toString (include "weir.options" . | fromJson).WEIR_RLS_METRICS }}
+{{- if and (regexMatch "^:[1-9][0-9]*$" $address) (not (include "weir.needsClientCertificate" .)) }}
+{{- trimPrefix ":" $address }}
+{{- end }}
+{{- end }}
+
+{{- define "weir.needsClientCertificate" -}}
+{{- if and (include "weir.hasTls" .) (include "weir.options" . | fromJson).WEIR_TLS_CLIENT_CA }}true{{ end }}
 {{- end }}

@@ -1,4 +1,7 @@
 {{- $name := include "weir.name" . }}
+{{- if and (eq .Values.mode "sidecar") .Chart.IsRoot }}
+# These objects start no node. For a Deployment with the sidecar, render the chart deploy/sidecar instead.
+{{- end }}
 # Its name stands for the addresses of all nodes: the one seed they need.
 apiVersion: v1
 kind: Service

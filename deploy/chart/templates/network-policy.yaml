@@ -59,9 +59,10 @@ spec:
         {{- end }}
         - port: 15008
     {{- end }}
-    {{- else }}
+    {{- end }}
+    {{- with ternary (include "weir.probePort" .) "8080" $isSidecar }}
     # The ambient mode gives the probes of the kubelet these addresses.
-    - ports: [{ port: 8080 }]
+    - ports: [{ port: {{ . }} }]
       from:
         - ipBlock: { cidr: 169.254.7.127/32 }
         - ipBlock: { cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128" }

@@ -1,0 +1,25 @@
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ .Release.Name }} }
+  minReplicas: {{ .Values.minReplicas }}
+  maxReplicas: {{ .Values.maxReplicas }}
+  metrics:
+    # The type `Resource` would add the sidecar's request and usage to those of the application.
+    - type: ContainerResource
+      containerResource:
+        container: application
+        name: cpu
+        target: { type: Utilization, averageUtilization: 70 }
+---
+# Counts are lost if all pods stop, so machines are drained step by step.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  maxUnavailable: 25%
+  selector:
+    matchLabels: { app: {{ .Release.Name }} }

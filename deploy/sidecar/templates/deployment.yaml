@@ -1,0 +1,48 @@
+{{- /* Each field is inserted alone, so that you can add to it. Helm's `merge` does not join lists. */}}
+{{- $weir := (include "weir.sidecar" . | fromYaml).spec.template -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  # No `replicas`: each apply would undo the autoscaler's choice.
+  selector:
+    matchLabels: { app: {{ .Release.Name }} }
+  template:
+    metadata:
+      labels:
+        app: {{ .Release.Name }}
+        {{- toYaml $weir.metadata.labels | nindent 8 }}
+      annotations:
+        {{- toYaml $weir.metadata.annotations | nindent 8 }}
+    spec:
+      {{- omit $weir.spec "initContainers" "volumes" | toYaml | nindent 6 }}
+      # Counts survive a lost machine only if pods run on others.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: {{ .Release.Name }} }
+      initContainers:
+        {{- toYaml $weir.spec.initContainers | nindent 8 }}
+      containers:
+        - name: application
+          image: {{ quote .Values.image }}
+          env:
+            - { name: WEIR_URL, value: "http://127.0.0.1:{{ .Values.weir.sidecar.port }}" }
+          ports:
+            - { name: http, containerPort: {{ first .Values.weir.sidecar.applicationPorts }} }
+          readinessProbe: { tcpSocket: { port: http }, periodSeconds: 2 }
+          # Kubernetes still sends requests for some seconds after a pod was asked to end.
+          lifecycle: { preStop: { sleep: { seconds: 10 } } }
+          resources:
+            requests: { cpu: 250m, memory: 256Mi }
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 1000
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+            seccompProfile: { type: RuntimeDefault }
+      volumes:
+        {{- toYaml $weir.spec.volumes | nindent 8 }}

@@ -1,0 +1,195 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { dirname, join } from 'node:path'
+import { beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
+import { run } from '../../src/cli/program.ts'
+import { loadConfiguration } from '../../src/cli/server/configuration.ts'
+import { createNode } from '../../src/index.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
+import { freePorts } from '../chaos/free-ports.ts'
+import { RecordedTerminal } from '../cli/recorded-terminal.ts'
+import { example } from '../support/manual/page-examples.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { stopProcess } from '../support/processes/real-node.ts'
+import { repository } from '../support/repository-copy.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
+import { copyExample, renderApplication } from './application-chart.ts'
+import { CHART, HELM_MS_MAX, manifestsIn, missingHelm, podVariables } from './chart.ts'
+
+const NO_PORTS = 'sidecar: { applicationPorts: [] }'
+
+let missing: string | undefined
+beforeAll(() => {
+  missing = missingHelm()
+}, HELM_MS_MAX)
+beforeEach(({ skip }) => {
+  if (missing !== undefined) skip(missing)
+})
+
+function sidecarOf(values: string) {
+  const rendered = renderApplication(values)
+  const { metadata, spec } = rendered.get('Deployment', 'shop').spec.template
+  const [container] = spec.initContainers
+  const variables = podVariables(container.env, '10.0.0.7', 'shop-0')
+  const { options, warnings } = loadConfiguration({ flags: {}, variables })
+  expect(warnings).toEqual([])
+  return { rendered, labels: metadata.labels, pod: spec, container, options }
+}
+
+test('a sidecar answers only its application, and ends after it', () => {
+  const { rendered, labels, pod, container, options } = sidecarOf(
+    'sidecar: { port: 8085, applicationPorts: [3000] }',
+  )
+  expect(options).toMatchObject({
+    listen: ['127.0.0.1:8085'],
+    seeds: ['weir-peers:4001'],
+    drainMs: 0,
+  })
+  expect(rendered.get('Service', 'weir-peers').spec.selector).toEqual(labels)
+  expect(container.restartPolicy).toBe('Always')
+  expect(pod.terminationGracePeriodSeconds).toBeGreaterThan(20)
+  const mounted = container.volumeMounts.map(({ name }: { name: string }) => name)
+  expect(pod.volumes.map(({ name }: { name: string }) => name).sort()).toEqual(mounted.sort())
+  const { podSelector, ingress } = rendered.get('NetworkPolicy').spec
+  expect(podSelector.matchLabels).toEqual(labels)
+  expect(ingress).toEqual([
+    { ports: [{ port: 4001 }, { port: 15008 }], from: [{ podSelector }] },
+    { ports: [{ port: 3000 }, { port: 15008 }] },
+    {
+      ports: [{ port: 4002 }],
+      from: [
+        { ipBlock: { cidr: '169.254.7.127/32' } },
+        { ipBlock: { cidr: expect.stringMatching(/\/128$/) } },
+      ],
+    },
+  ])
+})
+
+test('without a port for probes, a command starts the application when the node is ready', async () => {
+  const node = await createNode({
+    rules: 'version: 1\nrules: [{ name: a, limits: [{ rate: 1/s }] }]',
+  })
+  const admin = (await node.listenAdmin('127.0.0.1:0')).replace('http://', '')
+  const { container } = sidecarOf(
+    `sidecar: { applicationPorts: [] }, env: { WEIR_ADMIN: "${admin}", WEIR_RLS_METRICS: none }`,
+  )
+  const [program, ...words] = container.startupProbe.exec.command
+  expect(program).toBe('weir')
+  const terminal = new RecordedTerminal(podVariables(container.env, '10.0.0.7'))
+  const probe = () => run(words, terminal)
+  await expect.poll(probe).toBe('ok')
+  node.drain()
+  expect(await probe()).toBe('unwell')
+  await node.close()
+  expect(await probe()).toBe('unreachable')
+})
+
+test('a sidecar lets Prometheus read its metrics, if there is a monitor', () => {
+  const { rendered, options } = sidecarOf(
+    'sidecar: { applicationPorts: [] }, monitoring: { serviceMonitor: true }',
+  )
+  expect(options.listen).toEqual([':8080'])
+  expect(rendered.get('NetworkPolicy').spec.ingress[1]).toMatchObject({
+    ports: [{ port: 8080 }, { port: 15008 }],
+  })
+})
+
+test('the kubelet asks a port that takes no checks: a node without its peers is alive, but not ready', async () => {
+  const [port, seed] = await freePorts(2)
+  const { container } = sidecarOf(`${NO_PORTS}, env: { WEIR_RLS_METRICS: ":${port}" }`)
+  const env = {
+    WEIR_RULES: join(CHART, 'files/rules.yaml'),
+    WEIR_LISTEN: '127.0.0.1:0',
+    WEIR_ADMIN: '127.0.0.1:0',
+    WEIR_PEER_LISTEN: '127.0.0.1:0',
+    WEIR_RLS_METRICS: `127.0.0.1:${port}`,
+    WEIR_SEEDS: `127.0.0.1:${seed}`,
+    WEIR_REQUIRE_JOIN: 'true',
+  }
+  const node = spawn(process.execPath, [WEIR_COMMAND, 'serve'], { env, stdio: 'ignore' })
+  onTestFinished(() => stopProcess(node, 'SIGKILL'))
+  const ask = async (get: { port: unknown; path: string }) =>
+    (await fetch(`http://127.0.0.1:${get.port}${get.path}`)).status
+  const { httpGet } = container.livenessProbe
+  await expect.poll(() => ask(httpGet), { timeout: PATIENCE_MS }).toBe(200)
+  expect(await ask(container.startupProbe.httpGet)).toBe(503)
+  expect(await ask({ port, path: '/v1/gate?rule=demo&key=a' })).toBe(404)
+})
+
+test.for([
+  [NO_PORTS, 4002, 'HTTP'],
+  ['sidecar: { port: 4003, applicationPorts: [4002] }', 4004, 'HTTP'],
+  [`${NO_PORTS}, tls: { secretName: a }`, 4002, 'HTTPS'],
+] as const)('with %s, probes start no process, and ask port %i by %s', ([values, port, scheme]) => {
+  const { container, options } = sidecarOf(values)
+  expect(options.rlsMetrics).toBe(`:${port}`)
+  expect(container.startupProbe.httpGet).toEqual({ path: '/readyz', port, scheme })
+  expect(container.livenessProbe.httpGet).toEqual({ path: '/livez', port, scheme })
+})
+
+test.for([
+  'tls: { secretName: a, requireClientCertificate: true }',
+  'env: { WEIR_RLS_METRICS: "127.0.0.1:9100" }',
+  'env: { WEIR_RLS_METRICS: none }',
+])('with %s, the kubelet cannot ask, so both probes run a command', (values) => {
+  const { startupProbe, livenessProbe } = sidecarOf(`${NO_PORTS}, ${values}`).container
+  const exec = { command: ['weir', 'doctor', '--ready'] }
+  expect([startupProbe, livenessProbe]).toMatchObject([{ exec }, { exec }])
+})
+
+test.for([
+  ['sidecar: { applicationPorts: [3000, 8080] }', /8080.*set sidecar\.port/],
+  ['sidecar: { port: 3000, applicationPorts: [3000] }', /3000.*set sidecar\.port/],
+  ['sidecar: { applicationPorts: [9090] }', /9090.*set env\.WEIR_ADMIN/],
+  ['sidecar: { applicationPorts: [4001] }', /4001.*another port/],
+  ['sidecar: { applicationPorts: [8081] }, rls: { enabled: true }', /8081.*rls\.enabled/],
+  ['sidecar: { port: 9090, applicationPorts: [] }', /sidecar\.port: .*9090/],
+] as const)('with %s, ports clash, and the error says what to do', ([values, message]) => {
+  expect(() => renderApplication(values)).toThrow(message)
+})
+
+test('the application can have the ports that its sidecar does not use', () => {
+  const ports = 'sidecar: { port: 8085, applicationPorts: [6380, 8080, 8081, 9090] }'
+  const { options } = sidecarOf(`${ports}, env: { WEIR_ADMIN: "127.0.0.1:9095" }`)
+  expect(options).toMatchObject({ listen: ['127.0.0.1:8085'], admin: '127.0.0.1:9095' })
+})
+
+test('the cluster autoscaler may remove the machine of a sidecar', () => {
+  const { metadata, spec } = renderApplication(NO_PORTS).get('Deployment', 'shop').spec.template
+  const name = metadata.annotations['cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes']
+  expect(spec.volumes.filter((one: object) => 'emptyDir' in one)).toEqual([{ name, emptyDir: {} }])
+})
+
+test('a parent chart can pass its own context to `weir.sidecar`', () => {
+  expect(renderApplication(NO_PORTS, '.').text).toBe(renderApplication(NO_PORTS).text)
+  expect(() => renderApplication(NO_PORTS, '.Values')).toThrow('.Subcharts.ALIAS')
+})
+
+test('the example is a complete Deployment, whose autoscaler ignores the sidecar', () => {
+  const cwd = dirname(folderOfTest().write('shop.yaml', ''))
+  copyExample(cwd)
+  const script = `helm() { node "$0/scripts/helm.mjs" "$@"; }
+    kubectl() { cat "$3" >&3; }
+    exec 3>&1 >&2
+    ${example('docs/operation/kubernetes.md', 'sh', 'deploy/sidecar')}`
+  const applied = manifestsIn(
+    execFileSync('sh', ['-ec', script, repository], { cwd, encoding: 'utf8', stdio: 'pipe' }),
+  )
+  const find = (kind: string) =>
+    applied.find((one) => one.kind === kind) ?? expect.unreachable(kind)
+  const { replicas, template } = find('Deployment').spec
+  const [application, sidecar] = [...template.spec.containers, ...template.spec.initContainers]
+  expect(replicas).toBeUndefined()
+  expect(find('HorizontalPodAutoscaler').spec).toMatchObject({
+    scaleTargetRef: { name: find('Deployment').metadata.name },
+    metrics: [{ type: 'ContainerResource', containerResource: { container: application.name } }],
+  })
+  expect(sidecar.resources.requests).toEqual({ cpu: '100m', memory: '256Mi' })
+  const { WEIR_LISTEN } = podVariables(sidecar.env, '10.0.0.7')
+  expect(application.env).toEqual([{ name: 'WEIR_URL', value: `http://${WEIR_LISTEN}` }])
+  const own = renderApplication(NO_PORTS).get('Deployment', 'shop').spec.template
+  expect(template.metadata.annotations).toEqual(own.metadata.annotations)
+  expect(Object.keys(template.spec)).toEqual(expect.arrayContaining(Object.keys(own.spec)))
+  const rules = find('ConfigMap').data?.['rules.yaml'] ?? ''
+  expect(parseRules(rules, 'rules.yaml').definitions).toHaveLength(1)
+})
