@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import {
@@ -13,7 +13,6 @@ import {
   vi,
 } from 'vitest'
 import { parse } from 'yaml'
-import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { manifestsIn } from '../../deploy/chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
@@ -23,10 +22,10 @@ import { repository } from '../../support/repository-copy.ts'
 import { releasedFile, releaseMissing } from '../upgrade/released-build.ts'
 import { checkOf, type Reply, send, underLoad } from './client.ts'
 import { Cluster } from './cluster.ts'
-import { buildPauseImage, buildWeirImage } from './images.ts'
+import { startWithWeir } from './images.ts'
 import { PAUSE_IMAGE } from './machine.ts'
 import { attempt, installPrograms, run } from './programs.ts'
-import { NO_DRAIN, Release, RULES, SLOWLY } from './release.ts'
+import { NO_DRAIN, pidOfNode, Release, RULES, SLOWLY } from './release.ts'
 import { Scraper } from './scraper.ts'
 
 // The chart on a real Kubernetes, with Helm 4. Each test has its own namespace, so `-t` can select it.
@@ -53,10 +52,7 @@ beforeAll(async () => {
   missing = await installPrograms()
   if (missing !== undefined) return
   cluster = new Cluster()
-  await run([process.execPath, WEIR_COMMAND, 'keygen', '--out', join(cluster.folder, 'secret.key')])
-  const images = [await buildPauseImage(cluster.folder), await buildWeirImage(cluster.folder)]
-  await cluster.start()
-  for (const image of images) await cluster.importImage(image)
+  await startWithWeir(cluster)
 }, 1_200_000)
 afterAll(() => cluster?.stop(), 180_000)
 beforeEach(({ skip }) => {
@@ -87,20 +83,6 @@ async function deploySidecars(
   const metadata = { name: 'shop' }
   await release.apply(JSON.stringify({ kind: 'Deployment', apiVersion: 'apps/v1', metadata, spec }))
   await release.rolledOut('deployment/shop')
-}
-
-/** The process of the node in a pod, as this machine sees it. */
-function pidOfNode(pod: string): number {
-  const pid = readdirSync('/proc').find((entry) => {
-    try {
-      const read = (file: string) => readFileSync(`/proc/${entry}/${file}`, 'utf8').split('\0')
-      return read('cmdline').includes('serve') && read('environ').includes(`WEIR_NAME=${pod}`)
-    } catch {
-      return false
-    }
-  })
-  if (pid === undefined) throw new Error(`no node runs in ${pod}`)
-  return Number(pid)
 }
 
 // The first five groups run alone: they disturb the cluster, or count on answers that are not late.

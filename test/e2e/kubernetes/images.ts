@@ -1,13 +1,34 @@
 import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { repository } from '../../support/repository-copy.ts'
+import type { Cluster } from './cluster.ts'
 import { PAUSE_IMAGE } from './machine.ts'
 import { pathOf, run } from './programs.ts'
 
+/** Starts the cluster with what each release needs: the images, and a cluster key in its folder. */
+export async function startWithWeir(cluster: Cluster): Promise<void> {
+  await run([process.execPath, WEIR_COMMAND, 'keygen', '--out', join(cluster.folder, 'secret.key')])
+  const images = [await buildPauseImage(cluster.folder), await buildWeirImage(cluster.folder)]
+  await cluster.start()
+  for (const image of images) await cluster.importImage(image)
+}
+
+/** Builds `shop:local` from this Node and shop.mjs. Returns its archive. */
+export async function buildShopImage(folder: string): Promise<string> {
+  const work = mkdtempSync(join(folder, 'image-'))
+  const libraries = (await run(['ldd', process.execPath])).match(/\/\S+/g) ?? []
+  for (const file of [process.execPath, ...libraries]) {
+    cpSync(file, join(work, 'files', file), { dereference: true })
+  }
+  cpSync(join(import.meta.dirname, 'shop.mjs'), join(work, 'files/shop.mjs'))
+  return packImage(work, 'shop:local', { Entrypoint: [process.execPath, '/shop.mjs'] })
+}
+
 /** Builds `weir:local` by the steps of the Dockerfile, without Docker. Returns its archive. */
-export async function buildWeirImage(folder: string): Promise<string> {
+async function buildWeirImage(folder: string): Promise<string> {
   const dockerfile = readRepositoryFile('deploy/Dockerfile').replaceAll('\\\n', '')
   const instruction = (name: string) => new RegExp(`^${name} (.*)`, 'm').exec(dockerfile)?.[1] ?? ''
   const work = mkdtempSync(join(folder, 'image-'))
@@ -28,7 +49,7 @@ export async function buildWeirImage(folder: string): Promise<string> {
 }
 
 /** Builds an image that only waits. Each pod has one such container. Returns its archive. */
-export function buildPauseImage(folder: string): Promise<string> {
+function buildPauseImage(folder: string): Promise<string> {
   const work = mkdtempSync(join(folder, 'image-'))
   mkdirSync(join(work, 'files'))
   cpSync(pathOf('catatonit'), join(work, 'files/pause'), { dereference: true })

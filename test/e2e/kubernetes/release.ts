@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, type TestContext } from 'vitest'
 import { parse } from 'yaml'
@@ -29,6 +30,21 @@ export interface Pod {
   readonly url: string
   readonly isReady: boolean
   readonly isRunning: boolean
+  readonly sidecarRestarts?: number
+}
+
+/** The process of the node in a pod, as this machine sees it. */
+export function pidOfNode(pod: string): number {
+  const pid = readdirSync('/proc').find((entry) => {
+    try {
+      const read = (file: string) => readFileSync(`/proc/${entry}/${file}`, 'utf8').split('\0')
+      return read('cmdline').includes('serve') && read('environ').includes(`WEIR_NAME=${pod}`)
+    } catch {
+      return false
+    }
+  })
+  if (pid === undefined) throw new Error(`no node runs in ${pod}`)
+  return Number(pid)
 }
 
 let namespaces = 0
@@ -145,6 +161,7 @@ export class Release {
       url: `http://${status.podIP}:8080`,
       isReady: status.containerStatuses?.[0].ready === true,
       isRunning: status.containerStatuses?.[0].started === true,
+      sidecarRestarts: status.initContainerStatuses?.[0].restartCount,
     }))
   }
 

@@ -1,0 +1,149 @@
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, beforeEach, expect, type TestContext, test } from 'vitest'
+import { parse, stringify } from 'yaml'
+import { copyExample } from '../../deploy/application-chart.ts'
+import { readRepositoryFile } from '../../deploy/read-file.ts'
+import { example } from '../../support/manual/page-examples.ts'
+import { runsAllCases } from '../../support/nightly-sample.ts'
+import { checkOf, type Request, send, underLoad } from './client.ts'
+import { Cluster } from './cluster.ts'
+import { buildShopImage, startWithWeir } from './images.ts'
+import { installPrograms, run } from './programs.ts'
+import { type Pod, pidOfNode, Release, RULES, SLOWLY } from './release.ts'
+
+// The example deploy/sidecar on a real Kubernetes.
+
+const LONG = { timeout: 600_000 }
+const BATCH_KEYS = 1_000
+const { weir, ...application } = parse(readRepositoryFile('deploy/sidecar/values.yaml'))
+
+let missing: string | undefined
+let cluster: Cluster
+beforeAll(async () => {
+  missing = await installPrograms()
+  if (missing !== undefined) return
+  cluster = new Cluster()
+  await startWithWeir(cluster)
+  await cluster.importImage(await buildShopImage(cluster.folder))
+}, 1_200_000)
+afterAll(() => cluster?.stop(), 180_000)
+beforeEach(({ skip }) => {
+  if (missing !== undefined) skip(`no Kubernetes: ${missing}`)
+})
+
+/** Follows the manual, with the further rule `slow`. */
+async function deploy(context: TestContext, resources = weir.resources): Promise<Release> {
+  const release = await Release.prepare(cluster, context)
+  const folder = mkdtempSync(join(cluster.folder, 'example-'))
+  copyExample(folder)
+  const rules = { ...weir.rules, rules: [...weir.rules.rules, ...parse(RULES).rules.rules] }
+  const values = { ...application, weir: { ...weir, rules, resources } }
+  writeFileSync(join(folder, 'deploy/sidecar/values.yaml'), stringify(values))
+  await release.shell(example('docs/operation/kubernetes.md', 'sh', 'deploy/sidecar'), folder)
+  // The autoscaler does the same, but only after 15 s.
+  await release.kubectl('scale', 'deployment/shop', `--replicas=${application.minReplicas}`)
+  return release
+}
+
+/** Waits until exactly so many pods exist, and all are ready. */
+async function settled(release: Release, count: number): Promise<[Pod, Pod, Pod, ...Pod[]]> {
+  const readiness = async () => (await release.pods('app=shop')).map(({ isReady }) => isReady)
+  await expect.poll(readiness, SLOWLY).toEqual(Array(count).fill(true))
+  return (await release.pods('app=shop')) as [Pod, Pod, Pod]
+}
+
+function batchOf(url: string, prefix: number): Request {
+  const keys = Array.from({ length: BATCH_KEYS }, (_, index) => `${prefix}-${index}`)
+  return { ...checkOf(url, 'slow', ''), body: JSON.stringify({ rule: 'slow', keys }) }
+}
+
+function peakMibOf({ name }: Pod): number {
+  const [, kib] =
+    /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pidOfNode(name)}/status`, 'utf8')) ?? []
+  return Math.round(Number(kib) / 1024)
+}
+
+test(
+  'it scales from 3 pods to 10 and back: no check fails, no count is lost, and its keys fit',
+  LONG,
+  async (context) => {
+    const release = await deploy(context)
+    await settled(release, 3)
+    const url = `http://${await release.kubectl('get', 'service/shop', '--output=jsonpath={.spec.clusterIP}')}`
+    await expect.poll(() => release.check(url), SLOWLY).toMatchObject({ allowed: true })
+    expect(await release.admitted('a', url)).toBe(100)
+    // This cluster has no metrics, so the autoscaler only follows its bounds.
+    const scale = async (count: number) => {
+      const patch = JSON.stringify({ spec: { minReplicas: count, maxReplicas: count } })
+      await release.kubectl('patch', 'hpa/shop', `--patch=${patch}`)
+      const pods = await settled(release, count)
+      expect(pods.filter(({ sidecarRestarts }) => sidecarRestarts !== 0)).toEqual([])
+      expect(await release.admitted('a', url)).toBe(0)
+    }
+    const replies = await underLoad(
+      cluster.machines[0],
+      checkOf(url, 'per-user', 'load'),
+      async () => {
+        await scale(10)
+        // Above 8 nodes, only three hold each of these keys.
+        expect(await release.admitted('b', url)).toBeGreaterThanOrEqual(100)
+        await scale(3)
+      },
+    )
+    const failures = replies.filter(({ status }) => status !== 200)
+    await context.annotate(`${failures.length} of ${replies.length} checks failed`)
+    expect(replies.length).toBeGreaterThan(200)
+    expect(await release.admitted('b', url)).toBe(0)
+
+    const length = weir.env.WEIR_KEYS_MAX / BATCH_KEYS
+    const filled = await send(
+      cluster.machines[0],
+      Array.from({ length }, (_, index) => batchOf(url, index)),
+    )
+    expect(filled.filter(({ status }) => status !== 200)).toEqual([])
+    const peaks = (await settled(release, 3)).map(peakMibOf)
+    await context.annotate(`peak memory with all keys: ${peaks.join(', ')} MiB`)
+    expect(Math.max(...peaks)).toBeLessThan(Number.parseInt(weir.resources.requests.memory, 10))
+    expect(failures).toEqual([])
+  },
+)
+
+if (runsAllCases) {
+  test(
+    'with a tenth of a core, a sidecar that hangs is restarted, but not one that is busy or cut off',
+    LONG,
+    async (context) => {
+      const release = await deploy(context, { ...weir.resources, limits: { cpu: '100m' } })
+      const [hanging, busy, cutOff] = await settled(release, 3)
+      const startOf = async (containers: string) => {
+        const path = `{.status.${containers}[0].state.running.startedAt}`
+        return Date.parse(
+          await release.kubectl('get', 'pod', busy.name, `--output=jsonpath=${path}`),
+        )
+      }
+      const startMs =
+        (await startOf('containerStatuses')) - (await startOf('initContainerStatuses'))
+      await context.annotate(`the application started ${startMs / 1000} s after its sidecar`)
+
+      const iptables = ['nsenter', '--net', `--target=${pidOfNode(cutOff.name)}`, 'iptables']
+      for (const side of ['--dport', '--sport']) {
+        await run([...iptables, '--append', 'INPUT', '-p', 'tcp', side, '4001', '-j', 'DROP'])
+      }
+      const restarts = async () =>
+        (await release.pods('app=shop')).map((pod) => pod.sidecarRestarts)
+      const replies = await underLoad(cluster.machines[0], batchOf(busy.url, 0), async () => {
+        await expect
+          .poll(() => release.check(cutOff.url), SLOWLY)
+          .toMatchObject({ consistency: 'partitioned' })
+        process.kill(pidOfNode(hanging.name), 'SIGSTOP')
+        await expect.poll(async () => (await restarts())[0], SLOWLY).toBe(1)
+      })
+      const failed = replies.filter(({ status }) => status !== 200).length
+      await context.annotate(`the busy sidecar failed ${failed} of ${replies.length} batches`)
+      await run([...iptables, '--flush'])
+      await expect.poll(() => release.check(hanging.url), SLOWLY).toHaveProperty('allowed')
+      expect(await restarts()).toEqual([1, 0, 0])
+    },
+  )
+}
