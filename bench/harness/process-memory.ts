@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 
-/** `VmHWM` is the most that a process has used. `RssAnon` is what it uses now, without files. */
-export type MemoryField = 'VmHWM' | 'RssAnon'
+/** `VmHWM` is the most that a process has used. `VmRSS` is what it uses now, and `RssAnon` the same without files. */
+export type MemoryField = 'VmHWM' | 'VmRSS' | 'RssAnon'
 
 export function megabytesOf(pid: number, field: MemoryField): number {
   return megabytesIn(readFileSync(`/proc/${pid}/status`, 'utf8'), field)

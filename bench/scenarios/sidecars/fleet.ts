@@ -1,16 +1,19 @@
-import { type ChildProcess, execFileSync } from 'node:child_process'
+import { type ChildProcess, execFile, execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { NetworkLinks } from '../../../test/chaos/network-links.ts'
 import { startNode, stopProcess } from '../../../test/support/processes/real-node.ts'
 import { CpuQuota } from '../../harness/cpu-quota.ts'
 import { cpuSeconds } from '../../harness/cpu-time.ts'
+import { megabytesOf } from '../../harness/process-memory.ts'
 import { isRunning, WEIR_COMMAND } from '../../harness/weir-process.ts'
 
+export const ZONES = 3
 /** A client gives up after this time. */
 const ANSWER_MS_MAX = 1_000
 const READY_MS_MAX = 120_000
@@ -37,6 +40,7 @@ export interface FleetOptions {
 
 export interface Pod {
   readonly name: string
+  readonly zone: string
   readonly process: ChildProcess
   readonly agent: Agent
   readonly log: readonly string[]
@@ -48,6 +52,9 @@ export interface CheckAnswer {
   readonly allowed: boolean
   readonly remaining: number
   readonly consistency: string
+  readonly decidedBy: string
+  readonly node: string
+  readonly owner: string
 }
 
 /** A pod has not become ready. */
@@ -65,6 +72,8 @@ export class Fleet {
   readonly #network: NetworkLinks
   readonly #unusedNames: string[]
   readonly #listedNames = new Set<string>()
+  /** The zones of failed pods. The next pods start there. */
+  readonly #vacantZones: string[] = []
   readonly #pods: Pod[] = []
   readonly #quotas: CpuQuota[] = []
   #podCores: number | undefined
@@ -122,9 +131,17 @@ export class Fleet {
     await Promise.all(pods.map((pod) => this.#end(pod)))
   }
 
-  /** Asks any ready pod. Undefined if it does not answer in time. */
-  async check(rule: string, key: string, cost: number): Promise<CheckAnswer | undefined> {
-    const pod = this.ready[Math.floor(Math.random() * this.ready.length)]
+  anyPod(): Pod | undefined {
+    return this.ready[Math.floor(Math.random() * this.ready.length)]
+  }
+
+  /** Undefined if the pod does not answer in time. */
+  async check(
+    rule: string,
+    key: string,
+    cost: number,
+    pod = this.anyPod(),
+  ): Promise<CheckAnswer | undefined> {
     const answer = pod && (await this.#ask(pod, 'checks', '/v1/check', { rule, key, cost }))
     return answer === undefined ? undefined : (JSON.parse(answer) as CheckAnswer)
   }
@@ -140,9 +157,32 @@ export class Fleet {
   /** Ends pods without warning. A `lost` machine closes no links, and its addresses stay in the name. */
   async fail(pods: readonly Pod[], how: 'killed' | 'lost'): Promise<void> {
     await this.#drain(pods)
+    this.#vacantZones.push(...pods.map(({ zone }) => zone))
+    for (const pod of pods) readUsedSeconds(pod)
     if (how === 'lost') for (const { name } of pods) this.#network.pull(name)
     await Promise.all(pods.map((pod) => stopProcess(pod.process, 'SIGKILL')))
     if (how === 'killed') this.unlist(pods)
+  }
+
+  /** For this time, no packet passes between these pods and the other ready ones. All still get checks. */
+  async split(side: readonly Pod[], forMs: number): Promise<void> {
+    const pods = this.ready
+    const across = (pod: Pod) => pods.filter((far) => side.includes(far) !== side.includes(pod))
+    await Promise.all(pods.map((pod) => this.#changeBlackholes(pod, 'add', across(pod))))
+    await delay(forMs)
+    await Promise.all(pods.map((pod) => this.#changeBlackholes(pod, 'delete', across(pod))))
+  }
+
+  async #changeBlackholes(
+    pod: Pod,
+    change: 'add' | 'delete',
+    peers: readonly Pod[],
+  ): Promise<void> {
+    const [command = '', ...prefix] = this.#network.under(pod.name)
+    const done = promisify(execFile)(command, [...prefix, 'ip', '-batch', '-'])
+    const addresses = peers.map(({ name }) => this.#network.addressOf(name))
+    done.child.stdin?.end(addresses.map((one) => `route ${change} blackhole ${one}\n`).join(''))
+    await done
   }
 
   /** The addresses of ended pods disappear. */
@@ -164,6 +204,12 @@ export class Fleet {
     return pods.reduce((sum, pod) => sum + readUsedSeconds(pod), 0)
   }
 
+  /** Resident memory, among the ready pods. */
+  largestPodMegabytes(): number {
+    const running = this.ready.map((pod) => pod.process).filter(isRunning)
+    return Math.max(0, ...running.map(({ pid }) => megabytesOf(pid as number, 'VmRSS')))
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.#pods.map((pod) => stopProcess(pod.process, 'SIGKILL')))
     for (const quota of this.#quotas) quota.remove()
@@ -174,6 +220,7 @@ export class Fleet {
   async #start(program: string): Promise<void> {
     const name = this.#unusedNames.shift()
     if (name === undefined) throw new Error('more pods start than `podsMax` allows')
+    const zone = this.#vacantZones.shift() ?? zoneOf(name)
     this.#listedNames.add(name)
     this.#writeHosts()
     const prefix = [
@@ -184,8 +231,8 @@ export class Fleet {
       IN_POD,
       this.#path('hosts'),
     ]
-    const { process, log } = await startNode(name, this.#flagsOf(name), prefix, program)
-    const pod = { name, process, log, agent: new Agent({ keepAlive: true }), usedS: 0 }
+    const { process, log } = await startNode(name, this.#flagsOf(name, zone), prefix, program)
+    const pod = { name, zone, process, log, agent: new Agent({ keepAlive: true }), usedS: 0 }
     this.#pods.push(pod)
     const endMs = performance.now() + READY_MS_MAX
     while ((await this.#ask(pod, 'admin', '/readyz')) === undefined) {
@@ -205,12 +252,12 @@ export class Fleet {
     return quota.prefix
   }
 
-  #flagsOf(name: string): string[] {
+  #flagsOf(name: string, zone: string): string[] {
     return [
       ...['--rules', this.#path('rules.yaml'), '--secret-file', this.#path('secret')],
       ...['--listen', `unix:${this.#path(`${name}.checks`)}`],
       ...['--admin', `unix:${this.#path(`${name}.admin`)}`],
-      ...['--zone', zoneOf(name)],
+      ...['--zone', zone],
       ...['--peer-listen', `${this.#network.addressOf(name)}:${PEER_PORT}`],
       ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, '--wait-for-seeds', 'true'] : []),
     ]
@@ -265,9 +312,9 @@ export class Fleet {
   }
 }
 
-/** Pods start in three zones in turn. */
-export function zoneOf(name: string): string {
-  return `zone-${Number(name.split('-')[1]) % 3}`
+/** Pods start in the zones in turn. */
+function zoneOf(name: string): string {
+  return `zone-${Number(name.split('-')[1]) % ZONES}`
 }
 
 /** Ends all pods when `play` has ended. */

@@ -7,7 +7,7 @@ import {
   type Results,
   type Row,
 } from '../../results/row.ts'
-import { type Day, type Phase, playDay } from './day.ts'
+import { coresOf, type Day, ordinaryDay, type Phase, playDay } from './day.ts'
 import { StartError } from './fleet.ts'
 
 /** A row of one size, and how its figure follows from the day of the cluster and that of the floor. */
@@ -17,8 +17,6 @@ interface Measure extends Row {
 
 /** The documents show the day of a fleet of this size. */
 const PODS_OF_TABLE = 24
-
-const coresOf = ({ processorSeconds, seconds }: Phase): number => processorSeconds / seconds
 
 function ratio(value: number, floor: number, unit: string): [number, string] {
   return [value / floor, `${numberText(value)} ${unit}; floor ${numberText(floor)} ${unit}`]
@@ -72,7 +70,7 @@ function measuresOf(pods: number, failedPercentMax: number): Measure[] {
       measures: 'refused checks of honest customers, in the worst phase',
       unit: '%',
       target: { atMost: 0 },
-      figure: (day) => worstPhase(day, ({ refusedPercent }) => refusedPercent),
+      figure: (day) => worstPhase(day, ({ refusedPercent }) => refusedPercent.honest),
     },
     {
       name: 'quotas',
@@ -108,8 +106,8 @@ function fleetOf(pods: number, failedPercentMax: number): Benchmark {
     async measure() {
       const missing = missingNetworkTools()
       if (missing !== undefined) return missing
-      const floor = await playDay(pods, false)
-      const day = await playDay(pods, true).catch((error: unknown) => {
+      const floor = await playDay({ ...ordinaryDay(pods), isCluster: false })
+      const day = await playDay(ordinaryDay(pods)).catch((error: unknown) => {
         if (error instanceof StartError) return error
         throw error
       })

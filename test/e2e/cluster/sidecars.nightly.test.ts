@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RULES } from '../../../bench/scenarios/sidecars/customers.ts'
-import { playDay, playPhase } from '../../../bench/scenarios/sidecars/day.ts'
-import { withFleet, zoneOf } from '../../../bench/scenarios/sidecars/fleet.ts'
+import { ordinaryDay, playDay, playPhase } from '../../../bench/scenarios/sidecars/day.ts'
+import { withFleet } from '../../../bench/scenarios/sidecars/fleet.ts'
 import { missingNetworkTools } from '../../chaos/network-links.ts'
 
 // The benchmarks `sidecars-12` to `sidecars-48` measure how many checks fail, are inexact or are refused.
@@ -11,7 +11,7 @@ import { missingNetworkTools } from '../../chaos/network-links.ts'
 test('12 sidecars start, run and are replaced, and no quota is lost', async ({ skip }) => {
   const missing = missingNetworkTools()
   skip(missing !== undefined, missing)
-  const day = await playDay(12, true, 2_000)
+  const day = await playDay({ ...ordinaryDay(12), calmMs: 2_000 })
   for (const [name, phase] of Object.entries(day)) {
     expect(phase, name).toMatchObject({ wrongQuotas: 0 })
     // Only answered checks can show a wrong quota.
@@ -28,7 +28,7 @@ test('a zone is lost, the fleet shrinks, and a pod is killed: no count is lost, 
   await withFleet({ podsMax: 12, rules: RULES, isCluster: true }, async (fleet) => {
     await fleet.growTo(12, 3)
     const answer = () => fleet.check('api', 'probe', 0)
-    const lost = fleet.ready.filter(({ name }) => zoneOf(name) === 'zone-0')
+    const lost = fleet.ready.filter(({ zone }) => zone === 'zone-0')
     const phase = await playPhase(fleet, 'evening', async () => {
       await fleet.fail(lost, 'lost')
       await delay(12_000)
