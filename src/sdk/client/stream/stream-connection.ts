@@ -27,6 +27,8 @@ const OPEN_MS_MAX = 5_000
 const RENEWAL_MS = 1_000
 /** After a longer pause, a check does not wait for the end of the turn: others would rarely join it. */
 const BUSY_PAUSE_MS = 2
+/** A stream is silent if it has answered nothing for this share of the time of a check. */
+const SILENT_TIMEOUT_SHARE = 0.75
 
 export interface StreamListener {
   /** The stream has opened, or has failed to. */
@@ -63,6 +65,8 @@ export class StreamConnection {
   #lastId = 0
   /** The last check that was sent before the node was last heard. */
   #heardAfterId = 0
+  /** When the first check was sent since the node was last heard. */
+  #unheardSinceMs = 0
   #reusableMs = 0
   /** When the first check of the last line was posted. */
   #usedMs = 0
@@ -118,14 +122,25 @@ export class StreamConnection {
     this.#backlog.delete(request)
     if (streamId === undefined || this.#sent.take(streamId) === undefined) return
     this.#socket.write(`[[${streamId},${WITHDRAWN}]]\n`)
-    // Nothing has arrived since, so the connection may be dead without anyone having closed it.
-    if (streamId > this.#heardAfterId) this.#end()
+    if (this.#mayBeDead(request)) this.#end()
     else this.#flush()
   }
 
-  onSilence({ streamId, hasQueued }: PendingRequest): boolean {
+  /**
+   * A connection can be dead although neither end has closed it. But a check that was sent a moment ago
+   * does not show that: it has waited in the backlog, or another node has answered it. Ending the stream
+   * would send all checks of a busy node over HTTP, which costs that node several times as much.
+   */
+  #mayBeDead({ streamId = 0, timeoutMs }: PendingRequest): boolean {
+    const unheardMs = performance.now() - this.#unheardSinceMs
+    return streamId > this.#heardAfterId && unheardMs >= SILENT_TIMEOUT_SHARE * timeoutMs
+  }
+
+  onSilence(request: PendingRequest): boolean {
+    const { streamId, hasQueued } = request
     if (streamId === undefined) return false
     if (streamId <= this.#heardAfterId) return !hasQueued
+    if (hasQueued && !this.#mayBeDead(request)) return false
     this.#connector.distrust(this.#lifetime)
     return false
   }
@@ -177,6 +192,7 @@ export class StreamConnection {
   }
 
   #send(requests: readonly PendingRequest[]): void {
+    if (this.#lastId === this.#heardAfterId) this.#unheardSinceMs = performance.now()
     let line = ''
     for (const request of requests) {
       const id = ++this.#lastId
