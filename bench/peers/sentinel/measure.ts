@@ -33,6 +33,7 @@ const PHASES: ReadonlyMap<Fault, readonly string[]> = new Map([
 
 /** Multiples of the customers of the rate, for a low and a high load. */
 const COST_COPIES = [2, 30]
+const WARM_UP_SHARES = [0.05, 0.1, 0.2, 0.4, 0.7, 1]
 /** Applications get their job this long before the load starts. */
 const NOTICE_MS = 150
 /** A turn runs for one gossip interval before it is measured, so that gossip has its full share. */
@@ -93,6 +94,7 @@ async function measureCosts(machines: Machines, rounds: Rounds) {
         [limiter, (turnMs: number) => runTurn(deployment, customers, turnMs)] as const,
     )
     const warmUpMs = at === 0 ? rounds.warmUpMs : 0
+    if (at === 0) for (const one of deployments) await warmUp([one], customers, 2 * warmUpMs)
     const turns = Object.values(
       await interleave({ ...rounds, warmUpMs }, Object.fromEntries(contenders)),
     )
@@ -136,7 +138,7 @@ async function runFault(machines: Machines, fault: Fault, timeline: Timeline): P
   const routed = [...rateCustomers(keys.rate, 1), ...quotaCustomers(keys.quota, timeline)]
   const customers = [...routed, ...stickyCustomers(keys, routed)]
   const { leadInMs } = timeline
-  await warmUp(deployments, customers, leadInMs)
+  await warmUp(deployments, customers, 2 * leadInMs)
   const healMs = leadInMs + timeline.faultMs
   const endMs = fault === 'split' ? healMs + timeline.healedMs : healMs
   // The application on a silent machine is gone, too.
@@ -162,15 +164,22 @@ async function runFault(machines: Machines, fault: Fault, timeline: Timeline): P
   )
 }
 
-/** New processes are slow, and all of them together would overload a small machine when the load begins. */
+/**
+ * Raises the load in steps. New processes are several times slower, so the whole load at once overloads a
+ * small machine. Their checks then time out, and do not warm up the code that answers checks.
+ */
 async function warmUp(
   deployments: readonly Deployment[],
   customers: readonly Customer[],
   durationMs: number,
 ): Promise<void> {
   const others = customers.map((customer) => ({ ...customer, key: `warm-up ${customer.key}` }))
-  const startMs = sharedNowMs() + NOTICE_MS
-  await Promise.all(deployments.map((one) => sendLoad(one, others, startMs, () => durationMs)))
+  const stepMs = durationMs / WARM_UP_SHARES.length
+  for (const share of WARM_UP_SHARES) {
+    const slower = others.map((one) => ({ ...one, perSecond: share * one.perSecond }))
+    const startMs = sharedNowMs() + NOTICE_MS
+    await Promise.all(deployments.map((one) => sendLoad(one, slower, startMs, () => stepMs)))
+  }
 }
 
 /** Figures would describe another fault if a further server had ended. */
