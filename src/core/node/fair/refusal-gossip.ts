@@ -1,5 +1,9 @@
+import type { Message } from '../../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../../cluster/outbox.ts'
 import { FRAME_REFUSED_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
+
+/** Gossip does not report a reset of the key. A flood is refused again, which renews the report. */
+const VALID_MS_MAX = 30_000
 
 /**
  * The keys that this node has refused since its last gossip. A client with a list of nodes asks the owner
@@ -22,14 +26,18 @@ export class RefusalGossip {
     if (this.#keys.size === 0 || !messages.some(({ message }) => message.type === 'gossip'))
       return messages
     const refusedKeys = [...this.#keys].flatMap(([id, { limitsId, recoveryMs }]) =>
-      recoveryMs > nowMs ? { id, limitsId, forMs: Math.ceil(recoveryMs - nowMs) } : [],
+      recoveryMs > nowMs
+        ? { id, limitsId, forMs: Math.min(VALID_MS_MAX, Math.ceil(recoveryMs - nowMs)) }
+        : [],
     )
     this.#keys.clear()
+    // A message to several peers stays one object, so that it is encoded once.
+    const extended = new Map<Message, Message>()
     return messages.map((outbound) => {
-      const { message } = outbound
-      return message.type === 'gossip'
-        ? { ...outbound, message: { ...message, refusedKeys } }
-        : outbound
+      if (outbound.message.type !== 'gossip') return outbound
+      const message = extended.get(outbound.message) ?? { ...outbound.message, refusedKeys }
+      extended.set(outbound.message, message)
+      return { ...outbound, message }
     })
   }
 }
