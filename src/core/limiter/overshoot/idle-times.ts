@@ -42,6 +42,10 @@ export class IdleTime {
     this.#limit = limit
   }
 
+  get burst(): number {
+    return this.#limit.capacityUnits / this.#limit.tokenUnits
+  }
+
   isFor({ drainPerMs, tokenUnits, sliceMs }: Limit): boolean {
     const own = this.#limit
     return own.drainPerMs === drainPerMs && own.tokenUnits === tokenUnits && own.sliceMs === sliceMs
@@ -156,12 +160,13 @@ export class IdleTime {
 /** By limit. Other windows than those that open on their first use need none. */
 export type KeyIdleTimes = readonly (IdleTime | undefined)[]
 
-interface KeyHistory {
+export interface KeyHistory {
   /** The name may include limits. */
   readonly rule: string
   readonly key: KeyHash
   readonly times: KeyIdleTimes
-  readonly uses: number
+  /** The cost of all its checks since its last generation without use. */
+  readonly tokens: number
 }
 
 /** The idle times of the keys in use. Those of a key are forgotten after one generation without use or debt. */
@@ -171,7 +176,7 @@ export class IdleTimes {
   #generationMs = 0
 
   /** For a key that this node decides by `store`. */
-  of(rule: string, store: KeyStore, key: KeyHash, nowMs: number): KeyIdleTimes {
+  of(rule: string, store: KeyStore, key: KeyHash, tokens: number, nowMs: number): KeyIdleTimes {
     if (!store.limits.some(needsIdleTime)) return []
     if (nowMs - this.#generationMs > GENERATION_MS || this.#recent.size >= GENERATION_KEYS_MAX)
       this.#beginGeneration(nowMs)
@@ -182,7 +187,7 @@ export class IdleTimes {
       if (!needsIdleTime(limit)) return undefined
       return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
     })
-    this.#recent.set(id, { rule, key, times, uses: 1 + (last?.uses ?? 0) })
+    this.#recent.set(id, { rule, key, times, tokens: tokens + (last?.tokens ?? 0) })
     return times
   }
 

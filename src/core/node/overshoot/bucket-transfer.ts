@@ -3,16 +3,20 @@ import type { NodeId } from '../../../../crdt/node-id.ts'
 import { countedUnits } from '../../limiter/changes/derived-level.ts'
 import type { Limit } from '../../limiter/limit.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
-import type { IdleTimes } from '../../limiter/overshoot/idle-times.ts'
+import type { IdleTimes, KeyHistory } from '../../limiter/overshoot/idle-times.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { PARTITION_MULTIPLIED } from '../../limiter/store/key-table.ts'
 
 /** Of the keys without a debt. For further ones, a late report counts from a later time. */
 const KEYS_MAX = 2_048
+/** Most keys have far too few checks for their late reports to fill a bucket. Only so many of them are sent. */
+const QUIET_KEYS_MAX = 16
+/** A key is quiet if `KeyHistory.tokens` is below this share of its burst. */
+const QUIET_BURST_SHARE = 1 / 16
 
 /**
  * Takes the histories of the keys for which `nextOwner` names a peer. Debts come first, then the keys with
- * the most checks.
+ * the most use.
  *
  * Reports for a key still arrive long after it has got another owner. Without its pauses, the new owner
  * would count them all as fresh tokens. And the counts do not show a debt of many bursts.
@@ -25,7 +29,10 @@ export function takeHistories(
 ): { readonly to: NodeId; readonly history: BucketHistory }[] {
   const moved = idleTimes.take((hashHi) => nextOwner(hashHi) !== undefined)
   const owing = moved.filter(({ times }) => times.some((time) => time?.owesAt(nowMs)))
-  const busiest = moved.sort((a, b) => b.uses - a.uses).slice(0, KEYS_MAX)
+  const busiest = moved
+    .sort((a, b) => b.tokens - a.tokens)
+    .filter((history, rank) => rank < QUIET_KEYS_MAX || !isQuiet(history))
+    .slice(0, KEYS_MAX)
   return [...new Set([...owing, ...busiest])].flatMap(({ rule, key, times }) => {
     const store = limiter.rule(rule)?.presentStore(key)
     const row = store?.table.find(key.hi, key.lo) as number
@@ -50,6 +57,10 @@ export function takeHistories(
       return { to: nextOwner(key.hi) as NodeId, history }
     })
   })
+}
+
+function isQuiet({ times, tokens }: KeyHistory): boolean {
+  return times.every((time) => time === undefined || tokens < QUIET_BURST_SHARE * time.burst)
 }
 
 /** The level with which a new owner begins if it has only the counts. */

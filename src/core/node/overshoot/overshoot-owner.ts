@@ -61,7 +61,7 @@ export class OvershootOwner {
     const keepsOther = other !== undefined && isUsedSince(other, key, admittedMs)
     if (!keepsOther && billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
     const store = keepsOther ? other : state.claim(key, nowMs)
-    const use = this.#prepare(state, store, key, nowMs)
+    const use = this.#prepare(state, store, key, cost, nowMs)
     if (use !== undefined) {
       const costs = store.limits.map((_, at) => this.#returns.deduct(key, at, cost, admittedMs))
       bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
@@ -94,7 +94,7 @@ export class OvershootOwner {
         nowMs,
       )
     } else if (cost > 0 && (action === 'check' || action === 'penalise')) {
-      this.#prepare(state, state.claim(key, nowMs), key, nowMs)
+      this.#prepare(state, state.claim(key, nowMs), key, cost, nowMs)
     }
   }
 
@@ -103,6 +103,7 @@ export class OvershootOwner {
     { rule, overshootLimits }: RuleState,
     store: KeyStore,
     key: KeyHash,
+    cost: number,
     nowMs: number,
   ): { readonly row: number; readonly idleTimes: KeyIdleTimes } | undefined {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
@@ -113,7 +114,7 @@ export class OvershootOwner {
       overshootLimits,
       otherNodes(this.#dependencies.replica.membership),
     )
-    const idleTimes = this.#idleTimes.of(rule.name, store, key, nowMs)
+    const idleTimes = this.#idleTimes.of(rule.name, store, key, cost, nowMs)
     for (let index = 0; index < idleTimes.length; index++) {
       idleTimes[index]?.record(store, row, index, nowMs)
       // Twice as many, because the cluster may just have shrunk.
@@ -137,11 +138,13 @@ export class OvershootOwner {
     const limit = state?.store.limits[index]
     if (!state?.hasOvershoot || !limit?.drainPerMs) return
     if (!state.isDeciding(key) && state.tables?.storeOf(key) !== undefined) return
-    const time = this.#idleTimes.of(rule, state.store, key, nowMs)[index]
+    // The former owner has found the key busy enough, so this node passes its history on, too.
+    const burst = limit.capacityUnits / limit.tokenUnits
+    const time = this.#idleTimes.of(rule, state.store, key, burst, nowMs)[index]
     time?.import(pauses, atMs)
     if (uncountedMs === 0) return
     const store = state.claim(key, nowMs)
-    const use = this.#prepare(state, store, key, nowMs)
+    const use = this.#prepare(state, store, key, 0, nowMs)
     if (use === undefined) return
     // Counts that arrive later raise the level themselves.
     const owed = unitsByCounts(store, use.row, index, nowMs) + uncountedMs * limit.drainPerMs

@@ -259,6 +259,10 @@ export class OvershootPeer {
 
   hasNewState({ epoch, stage, extent }: OwnState): boolean {
     const last = this.#sent
+    // Epochs only renew permissions, which a node that has left neither gives nor needs. In a scale-in,
+    // each leave would otherwise cause a message between all pairs of nodes.
+    if (stage === 'left') return last?.stage !== stage
+    if (this.hasLeft && last?.extent === extent) return false
     return (
       last?.receiverEpoch !== this.epoch ||
       last.epoch !== epoch ||

@@ -39,7 +39,7 @@ export class OvershootSync {
   readonly #lister: KeyLister
   readonly #peers = new Map<NodeId, OvershootPeer>()
   /** Admissions that wait for the next owner of their key. */
-  #unrouted: HeldAdmission[] = []
+  readonly #unrouted: HeldAdmission[] = []
   /** A returned report waits for a tick or a change. Otherwise two nodes could pass it back and forth without a pause. */
   #isRoutingDue = false
   /** Peers whose next message waits for no carrier. */
@@ -331,7 +331,7 @@ export class OvershootSync {
 
   #takeBackUnsent(peer: OvershootPeer): void {
     this.#isRoutingDue = true
-    this.#unrouted = this.#unrouted.concat(peer.outgoing.takeUnsent())
+    for (const admission of peer.outgoing.takeUnsent()) this.#unrouted.push(admission)
   }
 
   #awaitedAdmissions(): readonly HeldAdmission[] {
