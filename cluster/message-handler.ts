@@ -305,10 +305,12 @@ export class MessageHandler {
   #mergeMembers(from: NodeId, records: readonly MemberRecord[], nowMs: number): void {
     const membership = this.#membership
     const newcomers: NodeId[] = []
+    let haveReturned = true
     for (const record of records) {
       const { id, incarnation } = record
       if (id !== membership.self.id && !this.#mayBeMember(id)) continue
       const known = membership.record(id)
+      const hasJoined = known?.incarnation === incarnation && membership.hasJoined(id)
       const isNew = membership.merge(record, nowMs)
       if (id === membership.self.id && isAccusation(record, known))
         this.#membershipSync.onAccused(from, nowMs)
@@ -316,9 +318,11 @@ export class MessageHandler {
       if (!isNew) continue
       if (known?.state === 'dead') this.#onMemberReturned(id, nowMs)
       const wasInRing = known?.incarnation === incarnation && isRingState(known.state)
-      if (!wasInRing && membership.placement.has(id)) newcomers.push(id)
+      if (wasInRing || !membership.placement.has(id)) continue
+      newcomers.push(id)
+      haveReturned &&= hasJoined
     }
-    for (const id of newcomers) this.#ownershipTransfer.send(id, [], nowMs)
+    if (newcomers.length > 0) this.#ownershipTransfer.send(newcomers, nowMs, { haveReturned })
   }
 
   /** No node can link a member that is not allowed, so it must not own keys. */

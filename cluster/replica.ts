@@ -48,6 +48,7 @@ import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
 import { ROUTINE, TickSchedule } from './tick-schedule.ts'
 import type { LinkChange } from './transport.ts'
+import { WorkBudget } from './work-budget.ts'
 
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.
@@ -72,6 +73,10 @@ export class Replica {
   readonly #handOverReceiver: HandOverReceiver
   readonly #keyFetch: KeyFetch
   readonly keyQueues = new KeyQueues()
+  readonly budget = new WorkBudget({
+    rowCount: () => this.#state.rowCount,
+    isUrgent: () => this.#ownershipTransfer.isPending && this.membership.self.state === 'active',
+  })
   readonly evidenceSources: EvidenceSources
   readonly lostCopies: LostCopies
   readonly #displacedKeys: DisplacedKeys
@@ -129,7 +134,7 @@ export class Replica {
     if (!options.joinsCluster) membership.setOwnState('active', nowMs)
 
     // How counts and entries reach the other nodes.
-    const { replicaSets, regions } = this
+    const { replicaSets, regions, budget } = this
     this.#gossipSchedule = new GossipSchedule(state, random, gossipIntervalMs, nowMs)
     this.#gossiper = new Gossiper(
       membership,
@@ -140,13 +145,11 @@ export class Replica {
     )
     const hasOtherRules = (peer: NodeId) => this.peerMetadata.hasOtherRules(peer)
     const isLate = (atMs: number) => this.#forwarder.isLate(atMs)
-    const antiEntropy = new AntiEntropy(
-      self.id,
-      { membership, state, replicaSets, random, outbox, isCongested, hasOtherRules, isLate },
-      nowMs,
-    )
+    const pushing = { membership, replicaSets, state, outbox, budget, isCongested }
+    const comparing = { ...pushing, random, hasOtherRules, isLate }
+    const antiEntropy = new AntiEntropy(self.id, comparing, nowMs)
     this.#antiEntropy = antiEntropy
-    const moving = { membership, replicaSets, state, outbox, antiEntropy, isCongested }
+    const moving = { ...pushing, antiEntropy }
     this.handOver = new HandOver(moving, this.#gossipSchedule, this.peerMetadata)
     this.#handOverReceiver = new HandOverReceiver(moving)
     this.#keyFetch = new KeyFetch(state, outbox)
@@ -256,6 +259,7 @@ export class Replica {
         antiEntropy: this.#antiEntropy,
         handOver: this.handOver,
         handOverReceiver: this.#handOverReceiver,
+        budget: this.budget,
         keyQueues: this.keyQueues,
         entries: this.entries,
         forwarder: this.#forwarder,
@@ -353,6 +357,7 @@ export class Replica {
 
   tick(nowMs: number): void {
     this.#recordActivity(nowMs)
+    this.budget.startTick(nowMs)
     this.seedContact.tick()
     this.#completeJoin(nowMs)
     this.#forwarder.isInLargeCluster = this.membership.mode.isLarge
@@ -415,9 +420,7 @@ export class Replica {
     this.localModeSync.flush(nowMs)
     this.membership.setOwnState('left', nowMs)
     const finalDeltaFor = this.handOver.takeFinalDelta(nowMs)
-    for (const peer of this.membership.linkedPeers()) {
-      this.#ownershipTransfer.send(peer, finalDeltaFor(peer), nowMs)
-    }
+    this.#ownershipTransfer.send(this.membership.linkedPeers(), nowMs, { finalDeltaFor })
     this.#requestRouter.releaseHeld(nowMs)
   }
 

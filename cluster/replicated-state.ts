@@ -49,12 +49,18 @@ export interface ReplicatedState {
    * The part of the state that every node decides locally and sends to the others in sync messages.
    */
   readonly localMode: LocalModeState
+  /** The rows that a scan of all tables reads. */
+  readonly rowCount: number
   /** Counts of these keys in the current and the previous slice. */
   countsOf(keys: readonly KeyRef[], by: CountsBy, nowMs: number): Counts
   /** All live counts of one key, in messages that each fit into a frame. */
   allCountsOf(key: KeyRef, nowMs: number): Counts[]
-  /** What the next owner of the keys that `isMoved` selects may lack. Removes nothing. */
-  exportKeys(isMoved: (hashHi: number) => boolean, nowMs: number): KeyExport
+  /** What the next owners of keys may lack. `ownerOf` is undefined for a key that stays. Removes nothing. */
+  exportKeys(
+    ownerOf: (hashHi: number) => NodeId | undefined,
+    nowMs: number,
+    withLevels?: boolean,
+  ): ReadonlyMap<NodeId, KeyExport>
   /**
    * From now on this node decides the keys that `isOurs` selects. The levels come from their
    * previous owner.

@@ -325,6 +325,8 @@ export const HAND_OVER_TURNS_MS_MAX = 4_000
 export const AWAITED_KEY_MS = 120
 /** How long a node that has left waits until its counts are handed over. */
 export const HAND_OVER_MS_MAX = 15_000
+/** If many leave, each sends a peer about so many keys, and then waits for its confirmation. */
+export const HAND_OVER_PART_KEYS = 2_048
 /** It asks a peer again for its confirmation after this time. */
 export const HAND_OVER_RESEND_MS = 5_000
 /** With full replication, it waits at most this long for comparisons, which find lost gossip. */
@@ -362,11 +364,25 @@ export const CALM_ANTI_ENTROPY_INTERVAL_MS = 30_000
  * Entries further in the future than this are rejected, because the clock of a node must be wrong.
  */
 export const CLOCK_AHEAD_MS_MAX = 1_000
-/** Table rows that a repair reads in one tick, so that a tick takes less than a millisecond. */
-export const REPAIR_ROWS_PER_TICK = 4_096
+/** How long a step of background work should take; see `WorkBudget`. Longer: checks wait for it. */
+export const STEP_MS = 10
+/** Table rows in such a step. With fewer, the frames and ticks cost more than the rows. */
+export const STEP_ROWS_MIN = 256
+export const STEP_ROWS_MAX = 4_096
+/** After a step of a late node, the work pauses for this many times the delay. Longer: repairs end later. */
+export const STEP_PAUSE_LATE_FACTOR = 3
+export const STEP_PAUSE_MS_MAX = 300
 /**
- * Batches of counts that a joining peer gets in one tick. Each takes about 0.1 ms and has at most
- * `REPAIR_ROWS_PER_TICK` rows. Higher: nodes join sooner, but delay the checks of others more.
+ * A pass over all tables has at most so many steps, as far as `STEP_ROWS_MAX` allows, and pauses for at most
+ * this time in all. More: a sidecar that is killed after 2 s has not handed over its quotas.
+ */
+export const PASS_STEPS_MAX = 32
+export const PASS_PAUSES_MS_MAX = 1_000
+/** While a node computes the digests for a joiner, it shows this often that it is at work. */
+export const JOIN_PROGRESS_MS = 1_000
+/**
+ * Batches of counts that a joining peer gets in one tick. That is for steps of `STEP_ROWS_MAX` rows, and
+ * smaller steps have fewer. Higher: nodes join sooner, but delay the checks of others more.
  */
 export const JOINER_REPAIR_BATCHES_PER_TICK = 8
 /** A known member that was never linked counts as unreachable only after this time. */

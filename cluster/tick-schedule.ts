@@ -20,6 +20,7 @@ import type { Forwarder } from './routing/forwarder.ts'
 import type { KeyQueues } from './routing/key-queues.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { largeRestTickMs } from './timing.ts'
+import type { WorkBudget } from './work-budget.ts'
 
 /** Messages for which no check waits. They do not end the rest of a node. */
 export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
@@ -46,6 +47,7 @@ interface TickScheduleDependencies {
   readonly forwarder: Forwarder
   readonly ownershipTransfer: OwnershipTransfer
   readonly antiEntropy: AntiEntropy
+  readonly budget: WorkBudget
   readonly keyQueues: KeyQueues
   readonly handOver: HandOver
   readonly handOverReceiver: HandOverReceiver
@@ -160,13 +162,23 @@ export class TickSchedule {
       heartbeats.nextCheckMs,
       gossipSchedule.nextGossipMs,
       gossipSchedule.nextFlushMs,
+      this.#nextStepMs,
     )
     return Math.max(soonMs, Math.min(dueMs, nowMs + this.#sleepMsMax(nowMs)))
   }
 
+  get #nextStepMs(): number {
+    const { budget, antiEntropy, handOver } = this.#dependencies
+    const hasJob = budget.isInUse || antiEntropy.isActive || handOver.isActive
+    return hasJob ? budget.nextStepMs : Number.POSITIVE_INFINITY
+  }
+
   #sleepMsMax(nowMs: number): number {
     const { self, mode, gossipIntervalMs } = this.#dependencies.membership
-    if (self.state !== 'active') return WAITING_TICK_MS
+    if (self.state !== 'active')
+      return this.#dependencies.handOver.idleMs(nowMs) > REST_TICK_MS
+        ? REST_TICK_MS
+        : WAITING_TICK_MS
     if (this.isBusy(nowMs)) return IDLE_TICK_MS
     return mode.isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
   }
@@ -174,17 +186,15 @@ export class TickSchedule {
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
     const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
-    const { antiEntropy, handOver, handOverReceiver, keyQueues, entries } = this.#dependencies
+    const { handOverReceiver, keyQueues, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
       (membership.self.state !== 'active' && !membership.mode.isLarge) ||
-      handOver.isActive ||
       handOverReceiver.isActive ||
       keyQueues.routedCount > 0 ||
       state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||
       (ownershipTransfer.isPending && !isJoining) ||
-      antiEntropy.isActive ||
       entries.isActive
     )
   }

@@ -18,13 +18,16 @@ import {
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
   FRAME_DIGESTS_MAX,
+  JOIN_PROGRESS_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
   LARGE_RESYNC_INTERVAL_MS,
   REPAIR_JOBS_MAX,
-  REPAIR_ROWS_PER_TICK,
+  STEP_ROWS_MAX,
 } from '../resource-limits.ts'
 import { sliceSealedAfterMs, turnMsMax, unnoticedStallMs } from '../timing.ts'
+import type { WorkBudget } from '../work-budget.ts'
 import { type DigestComparison, DigestScan } from './digest-scan.ts'
+import { pushedCounts } from './push.ts'
 
 /** A repair in progress. Each tick sends a bounded number of rows. */
 interface RepairJob {
@@ -56,6 +59,7 @@ export interface AntiEntropyDependencies {
   readonly replicaSets: ReplicaSets
   readonly random: Random
   readonly outbox: Outbox
+  readonly budget: WorkBudget
   /** Whether earlier messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
   /** Whether this peer has other rules, for example during a reload. Default: never. */
@@ -92,6 +96,7 @@ export class AntiEntropy {
   readonly #state: ReplicatedState
   readonly #random: Random
   readonly #outbox: Outbox
+  readonly #budget: WorkBudget
   readonly #replicaSets: ReplicaSets
   readonly #digestScan: DigestScan
   readonly #repairJobs: RepairJob[] = []
@@ -115,18 +120,21 @@ export class AntiEntropy {
   /** The peer of the last periodic round. */
   #lastPeer: NodeId | undefined
   #lastProgressMs = 0
+  /** When joiners next need a sign of progress. Undefined while there is no work. */
+  #nextSignMs: number | undefined
   #nextSyncMs: number
   #lastRoundMs = Number.NEGATIVE_INFINITY
 
   constructor(self: NodeId, dependencies: AntiEntropyDependencies, nowMs: number) {
-    const { membership, state, replicaSets, random, outbox } = dependencies
+    const { membership, state, replicaSets, random, outbox, budget } = dependencies
     this.#membership = membership
     this.#isCongested = dependencies.isCongested ?? (() => false)
     this.#hasOtherRules = dependencies.hasOtherRules ?? (() => false)
     this.#isLate = dependencies.isLate ?? (() => false)
     this.#state = state
     this.#replicaSets = replicaSets
-    this.#digestScan = new DigestScan(self, state, replicaSets)
+    this.#digestScan = new DigestScan(self, state, replicaSets, budget)
+    this.#budget = budget
     this.#random = random
     this.#outbox = outbox
     this.#nextSyncMs = nowMs + random.nextInt(ANTI_ENTROPY_INTERVAL_MS)
@@ -281,6 +289,7 @@ export class AntiEntropy {
     this.#resendDigests(nowMs)
     if (this.#peersToSyncAgain.size > 0) this.#syncAgain(nowMs)
     for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
+    this.#showProgress(nowMs)
     if (this.#replicaSets.takeRingChanged(nowMs) || this.#mustCompareAll)
       this.#compareAll(replicas())
     this.#wasPartial ||= this.#membership.mode.isPartial
@@ -295,7 +304,18 @@ export class AntiEntropy {
       this.#compareWith(peer, nowMs - this.#sealedAfterMs, nowMs)
   }
 
+  /** A joiner gives up after `JOIN_TIMEOUT_MS` without a frame, but a scan sends none until its end. */
+  #showProgress(nowMs: number): void {
+    this.#nextSignMs = this.isActive ? (this.#nextSignMs ?? nowMs + JOIN_PROGRESS_MS) : undefined
+    if (this.#nextSignMs === undefined || nowMs < this.#nextSignMs) return
+    this.#nextSignMs = undefined
+    for (const peer of this.#membership.joiningPeers())
+      if (this.#digestScan.hasRequestOf(peer)) this.#outbox.send(peer, pushedCounts(NO_COUNTS))
+  }
+
   #skipsRound(nowMs: number): boolean {
+    // The hand-over sends all counts anyway.
+    if (this.#membership.self.state === 'left' && this.#membership.mode.isPartial) return true
     const sinceMs = nowMs - CALM_ANTI_ENTROPY_INTERVAL_MS
     const isCalm = !this.#replicaSets.needsBroadcasts && this.#membership.ringChangedMs < sinceMs
     return isCalm && this.#lastRoundMs > sinceMs
@@ -480,21 +500,24 @@ export class AntiEntropy {
    */
   #continueRepair(nowMs: number): void {
     const at = this.#repairJobs.findIndex(({ peer }) => !this.#isCongested(peer))
-    const [job] = at < 0 ? [] : this.#repairJobs.splice(at, 1)
+    const rows = at < 0 ? 0 : this.#budget.take('repair', nowMs)
+    const [job] = rows === 0 ? [] : this.#repairJobs.splice(at, 1)
     if (job === undefined) return
-    const batches = this.#isJoiner(job.peer) ? JOINER_REPAIR_BATCHES_PER_TICK : 1
+    const batches = this.#isJoiner(job.peer)
+      ? (JOINER_REPAIR_BATCHES_PER_TICK * rows) / STEP_ROWS_MAX
+      : 1
     let isDone = false
     for (let batch = 0; batch < batches && !isDone; batch++) {
-      isDone = this.#sendRepairBatch(job, nowMs)
+      isDone = this.#sendRepairBatch(job, rows, nowMs)
     }
     if (isDone) this.#sendLastRepair(job.peer, job.round, job.requestedBuckets)
     else this.#repairJobs.push(job)
   }
 
   /** Returns whether the repair is complete. */
-  #sendRepairBatch(job: RepairJob, nowMs: number): boolean {
+  #sendRepairBatch(job: RepairJob, rows: number, nowMs: number): boolean {
     const { peer, round, buckets, cursor, filter } = job
-    const step = this.#state.nextRepairBatch(buckets, cursor, REPAIR_ROWS_PER_TICK, nowMs, filter)
+    const step = this.#state.nextRepairBatch(buckets, cursor, rows, nowMs, filter)
     for (const counts of step.counts) {
       this.#outbox.send(peer, {
         type: 'repair',

@@ -3,7 +3,8 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import { DIGEST_BUCKETS } from '../../crdt/slice-digest.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
-import { REPAIR_JOBS_MAX, REPAIR_ROWS_PER_TICK } from '../resource-limits.ts'
+import { REPAIR_JOBS_MAX } from '../resource-limits.ts'
+import type { WorkBudget } from '../work-budget.ts'
 
 /** A comparison with a peer that this node started, or that the peer requested. */
 export interface DigestComparison {
@@ -37,10 +38,12 @@ export class DigestScan {
   readonly #self: NodeId
   readonly #state: ReplicatedState
   readonly #replicaSets: ReplicaSets
+  readonly #budget: WorkBudget
   #pending: PendingComparison[] = []
   #pass: ScanPass | undefined
 
-  constructor(self: NodeId, state: ReplicatedState, replicaSets: ReplicaSets) {
+  constructor(self: NodeId, state: ReplicatedState, replicaSets: ReplicaSets, budget: WorkBudget) {
+    this.#budget = budget
     this.#self = self
     this.#state = state
     this.#replicaSets = replicaSets
@@ -67,6 +70,13 @@ export class DigestScan {
     )
   }
 
+  /** Whether any digest of the peer is still to be compared. */
+  hasRequestOf(peer: NodeId): boolean {
+    return this.#isPending(
+      (comparison) => comparison.peer === peer && comparison.request !== undefined,
+    )
+  }
+
   /** Whether the peer's digest with this round number is still to be compared. */
   isAnswering(peer: NodeId, round: number): boolean {
     return this.#isPending(
@@ -89,14 +99,15 @@ export class DigestScan {
 
   /** Continues the current pass. Returns the comparisons when it is complete. */
   tick(nowMs: number): readonly DigestComparison[] {
-    if (!this.isActive) return NO_COMPARISONS
+    const rows = this.isActive ? this.#budget.take('digest', nowMs) : 0
+    if (rows === 0) return NO_COMPARISONS
     this.#pass ??= this.#startPass(nowMs)
     const { comparisons, cursor } = this.#pass
     const digestsOf = this.#digestsOf(this.#pass)
     const isHeld = this.#replicaSets.canDropKeys(nowMs)
       ? (hashHi: number) => this.#replicaSets.replicas(hashHi).includes(this.#self)
       : undefined
-    const next = this.#state.scanDigests(digestsOf, cursor, REPAIR_ROWS_PER_TICK, nowMs, isHeld)
+    const next = this.#state.scanDigests(digestsOf, cursor, rows, nowMs, isHeld)
     if (next === undefined) {
       this.#pass = undefined
       return comparisons
@@ -127,18 +138,15 @@ export class DigestScan {
   }
 
   #digestsOf({ digests }: ScanPass): (hashHi: number, writer: NodeId) => readonly DigestBlock[] {
-    let lastHi = -1
-    let replicas: readonly NodeId[] = []
     return (hashHi, writer) => {
-      // The entries of one key follow each other.
-      if (hashHi !== lastHi) replicas = this.#replicaSets.replicas(hashHi)
-      lastHi = hashHi
+      const replicas = this.#replicaSets.replicas(hashHi)
       if (writer !== this.#self && !replicas.includes(this.#self)) return NO_DIGESTS
-      const selected: DigestBlock[] = []
-      for (const peer of replicas.includes(writer) ? replicas : [...replicas, writer]) {
-        if (peer !== this.#self) selected.push(...(digests.get(peer) ?? NO_DIGESTS))
+      let selected = replicas.includes(writer) ? undefined : digests.get(writer)
+      for (const peer of replicas) {
+        const ofPeer = digests.get(peer)
+        if (ofPeer !== undefined) selected = selected?.concat(ofPeer) ?? ofPeer
       }
-      return selected
+      return selected ?? NO_DIGESTS
     }
   }
 }

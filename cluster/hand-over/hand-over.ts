@@ -45,6 +45,7 @@ export class HandOver {
   #comparesUntilMs = 0
   /** The ring to which the counts are handed over. Undefined if the hand-over has to begin again. */
   #view: number | undefined
+  #members: ReadonlySet<NodeId> = new Set()
   /** The peers that this node has asked to confirm everything, for this ring. */
   readonly #askedPeers = new Set<NodeId>()
   /** Stays true if links close afterwards. Only late counts make it false again. */
@@ -108,6 +109,12 @@ export class HandOver {
     return this.#sender?.isBatchDue(this.#tickedMs) === true
   }
 
+  /** See `HandOverSender.idleMs`. */
+  idleMs(nowMs: number): number {
+    const isSameRing = this.#dependencies.membership.placement.view === this.#view
+    return isSameRing ? (this.#sender?.idleMs(nowMs) ?? 0) : 0
+  }
+
   /** Whether the node may end: its counts are confirmed, or it has no link on which they could be. */
   get isComplete(): boolean {
     if (this.#startMs === undefined || this.#wasConfirmed) return true
@@ -132,6 +139,7 @@ export class HandOver {
   /** A peer with a new link has got nothing on it, and a comparison with it begins. */
   onLinkUp(_peer: NodeId, nowMs: number): void {
     this.#view = undefined
+    this.#sender?.onPeerAdded()
     this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
   }
 
@@ -165,6 +173,8 @@ export class HandOver {
 
   #beginAgain(nowMs: number): void {
     const { view, members } = this.#dependencies.membership.placement
+    if (members.some((id) => !this.#members.has(id))) this.#sender?.onPeerAdded()
+    this.#members = new Set(members)
     this.#view = view
     this.#askedPeers.clear()
     // Only joiners can stay now, and they may lack any key.

@@ -24,7 +24,15 @@ export class ReplicaSets {
   readonly #suspectsSplit: (nowMs: number) => boolean
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
-  #ringWithJoiners = { view: 0, joining: NO_NODES, placement: new Placement([]) }
+  #ringWithJoiners = {
+    view: 0,
+    others: NO_NODES,
+    state: '',
+    joining: NO_NODES,
+    placement: new Placement([]),
+  }
+  /** Scans ask once for each row of a key. */
+  readonly #lastKey = { hashHi: NO_KEY, zoneChanges: 0, replicas: NO_NODES }
   /** The ring with the members in `ids`, which are unreachable. */
   #wholeRing = { view: 0, ids: NO_NODES, placement: new Placement([]) }
 
@@ -72,8 +80,13 @@ export class ReplicaSets {
    */
   replicas(hashHi: number): readonly NodeId[] {
     const { placement, joining } = this.#withJoiners()
+    const last = this.#lastKey
+    if (last.hashHi === hashHi && last.zoneChanges === this.zones.changes) return last.replicas
     const first = placement.preferenceList(hashHi, this.replicationFactor, joining)
-    return this.zones.spread(first, placement, hashHi, joining)
+    last.hashHi = hashHi
+    last.zoneChanges = this.zones.changes
+    last.replicas = this.zones.spread(first, placement, hashHi, joining)
+    return last.replicas
   }
 
   /**
@@ -156,14 +169,16 @@ export class ReplicaSets {
   /** The ring as it will be when the joining nodes have joined. */
   #withJoiners() {
     const { self, placement, ring } = this.#membership
+    const { id, state } = self
     const { view } = placement
     const others = this.#membership.joiningPeers()
-    const joining = self.state === 'joining' ? [...others, self.id] : others
     const cached = this.#ringWithJoiners
-    if (cached.view === view && isSameList(cached.joining, joining)) return cached
+    if (cached.view === view && cached.others === others && cached.state === state) return cached
+    const joining = state === 'joining' ? [...others, id] : others
     const members =
       joining.length === 0 ? placement : ring.placementOf([...placement.members, ...joining])
-    this.#ringWithJoiners = { view, joining, placement: members }
+    this.#ringWithJoiners = { view, others, state, joining, placement: members }
+    this.#lastKey.hashHi = NO_KEY
     return this.#ringWithJoiners
   }
 }
@@ -172,4 +187,5 @@ function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((id, at) => id === b[at])
 }
 
+const NO_KEY = -1
 const NO_NODES: readonly NodeId[] = []

@@ -6,9 +6,12 @@ import type { Placement } from '../ring/placement.ts'
 export class Zones {
   readonly #zones = new Map<NodeId, string>()
   #hasSeveral = false
+  /** How often a zone has changed. */
+  changes = 0
 
   set(id: NodeId, zone: string | undefined): void {
     if (this.#zones.get(id) === zone) return
+    this.changes += 1
     if (zone === undefined) this.#zones.delete(id)
     else this.#zones.set(id, zone)
     this.#hasSeveral = new Set(this.#zones.values()).size > 1
@@ -16,9 +19,7 @@ export class Zones {
 
   /** Whether these nodes are all in the same one of several zones. */
   areInOne(ids: Iterable<NodeId>): boolean {
-    if (!this.#hasSeveral) return false
-    const zones = new Set(Array.from(ids, (id) => this.#zones.get(id)))
-    return zones.size === 1 && !zones.has(undefined)
+    return this.#hasSeveral && this.#onlyZoneOf(ids) !== undefined
   }
 
   /** Whether the first node stays if the second is lost with its zone. */
@@ -44,14 +45,29 @@ export class Zones {
   ): readonly NodeId[] {
     if (!this.#hasSeveral) return replicas
     if (replicas.length === placement.members.length) return replicas
-    const owner = replicas.find((id) => !joining.includes(id))
-    const zone = owner && this.#zones.get(owner)
+    const zone = this.#onlyZoneOf(replicas, joining)
+    if (zone === undefined) return replicas
     const isElsewhere = (id: NodeId) => this.#zones.get(id) !== zone
     const counts = (id: NodeId) => isElsewhere(id) && !joining.includes(id)
-    if (zone === undefined || replicas.some(counts)) return replicas
-    const next = placement.preferenceList(hashHi, ZONE_SEARCH_NODES, joining).slice(replicas.length)
-    const elsewhere = next.filter(isElsewhere)
-    const first = elsewhere.findIndex(counts)
-    return [...replicas, ...(first < 0 ? elsewhere : elsewhere.slice(0, first + 1))]
+    // The next few nodes are usually enough.
+    for (let count = replicas.length + 2; ; count *= 2) {
+      const list = placement.preferenceList(hashHi, Math.min(count, ZONE_SEARCH_NODES), joining)
+      const elsewhere = list.slice(replicas.length).filter(isElsewhere)
+      const first = elsewhere.findIndex(counts)
+      if (first >= 0) return replicas.concat(elsewhere.slice(0, first + 1))
+      if (count >= ZONE_SEARCH_NODES) return replicas.concat(elsewhere)
+    }
+  }
+
+  /** Undefined if the nodes are in several zones, or one of them has none. */
+  #onlyZoneOf(ids: Iterable<NodeId>, ignored?: readonly NodeId[]): string | undefined {
+    let only: string | undefined
+    for (const id of ids) {
+      if (ignored?.includes(id)) continue
+      const zone = this.#zones.get(id)
+      only ??= zone
+      if (zone === undefined || zone !== only) return undefined
+    }
+    return only
   }
 }

@@ -40,7 +40,9 @@ const EMPTY_RING_INDEX: RingIndex = {
  */
 const ringIndexCache: RingIndex[] = []
 const RING_INDEX_CACHE_SIZE = 4
-const RING_EXCESS_MAX = 4
+const RING_EXCESS_MAX = 8
+/** A ring that gets further members drops its former ones above this factor. */
+const GROWN_RING_EXCESS_MAX = 2
 
 /** Returns a ring that has the points of the sorted `members`. It may have further members. */
 export function ringIndexOf(members: readonly NodeId[]): RingIndex {
@@ -50,7 +52,7 @@ export function ringIndexOf(members: readonly NodeId[]): RingIndex {
     const missing = members.filter((id) => !ring.numbers.has(id))
     const size = ring.members.length + missing.length
     if (missing.length === 0 && size <= RING_EXCESS_MAX * members.length) return ring
-    if (missing.length >= added.length || size > (RING_EXCESS_MAX / 2) * members.length) continue
+    if (missing.length >= added.length || size > GROWN_RING_EXCESS_MAX * members.length) continue
     nearest = ring
     added = missing
   }

@@ -32,7 +32,7 @@ export class Ring {
   setCapacity(id: NodeId, capacity: number, nowMs: number): void {
     this.forget(id)
     if (capacity > 1) this.#capacities.set(id, capacity)
-    if (!this.placement.has(id)) return
+    if (!this.placement.has(id) || this.placement.capacityOf(id) === capacity) return
     const placement = this.placementOf(this.placement.members)
     if (placement.view === this.placement.view) return
     this.placement = placement

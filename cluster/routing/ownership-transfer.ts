@@ -17,6 +17,13 @@ export interface OwnershipTransferDependencies {
   readonly outbox: Outbox
 }
 
+interface TransferOptions {
+  /** The counts that gossip has not sent yet. */
+  readonly finalDeltaFor?: (peer: NodeId) => readonly Counts[]
+  /** The peers come back from a split. They have kept deciding their keys, so they take no levels. */
+  readonly haveReturned?: boolean
+}
+
 /**
  * Moves keys to a new owner without admitting tokens twice: the old owner stops deciding before the
  * new owner starts.
@@ -104,23 +111,33 @@ export class OwnershipTransfer {
   }
 
   /**
-   * Sends counts and levels of all keys that the peer owns now. Called when the peer has joined the
-   * ring or this node has left it. `finalDelta`: counts that gossip has not sent yet.
+   * Sends each peer the counts and levels of the keys that it owns now. Called when the peers have joined
+   * the ring, or this node has left it.
    */
-  send(peer: NodeId, finalDelta: readonly Counts[], nowMs: number): void {
-    if (!this.#membership.isLinked(peer)) return
-    const { self } = this.#membership
-    // `placement` builds the ring when it is read. Without keys this is not necessary.
-    const isOwnedByPeer = (hashHi: number) => this.#membership.placement.owner(hashHi) === peer
-    const { counts, levels } = this.#state.exportKeys(isOwnedByPeer, nowMs)
-    const send = (fields: Partial<OwnershipTransferMessage>) =>
-      this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...fields })
-    for (const some of [...finalDelta, ...counts]) send({ counts: some })
-    for (const some of levels) send({ levels: some })
-    for (const message of this.#allotments?.transfer(isOwnedByPeer, nowMs) ?? []) {
-      this.#outbox.send(peer, message)
+  send(
+    peers: readonly NodeId[],
+    nowMs: number,
+    { finalDeltaFor = () => [], haveReturned = false }: TransferOptions = {},
+  ): void {
+    const { self, placement } = this.#membership
+    const linked = new Set(peers.filter((peer) => this.#membership.isLinked(peer)))
+    if (linked.size === 0) return
+    const receiverOf = (hashHi: number) => {
+      const owner = placement.owner(hashHi)
+      return owner !== undefined && linked.has(owner) ? owner : undefined
     }
-    send({ members: [self] })
+    const exported = this.#state.exportKeys(receiverOf, nowMs, !haveReturned)
+    for (const peer of linked) {
+      const { counts = [], levels = [] } = exported.get(peer) ?? {}
+      const send = (fields: Partial<OwnershipTransferMessage>) =>
+        this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...fields })
+      for (const some of [...finalDeltaFor(peer), ...counts]) send({ counts: some })
+      for (const some of levels) send({ levels: some })
+      const isOwnedByPeer = (hashHi: number) => placement.owner(hashHi) === peer
+      for (const message of this.#allotments?.transfer(isOwnedByPeer, nowMs) ?? [])
+        this.#outbox.send(peer, message)
+      send({ members: [self] })
+    }
   }
 
   /**
@@ -145,7 +162,7 @@ export class OwnershipTransfer {
    * A node that has left says so to each new peer, so that the peer does not treat it as an owner.
    */
   onLinkUp(peer: NodeId, nowMs: number): void {
-    if (this.#membership.self.state === 'left') this.send(peer, [], nowMs)
+    if (this.#membership.self.state === 'left') this.send([peer], nowMs)
   }
 
   onLinkDown(peer: NodeId): void {

@@ -1,6 +1,6 @@
 import { NO_COUNTS, type RequestedBuckets } from '../../crdt/counts.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
-import { FRAME_BYTES_MAX, REPAIR_ROWS_PER_TICK, SNAPSHOT_BYTES_MAX } from '../resource-limits.ts'
+import { FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX, STEP_ROWS_MAX } from '../resource-limits.ts'
 import { decodeMessage, encodeMessage } from './message-codec.ts'
 import { SNAPSHOT_PROTOCOL_VERSION } from './protocol-version.ts'
 
@@ -76,7 +76,7 @@ export class SnapshotWriter {
     const step = this.#state.nextRepairBatch(
       this.#requestedBuckets,
       this.#cursor,
-      REPAIR_ROWS_PER_TICK,
+      STEP_ROWS_MAX,
       nowMs,
     )
     this.#cursor = step.next

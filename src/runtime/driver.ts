@@ -22,6 +22,7 @@ import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse, type Target } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
+import { MemberLog } from './cluster/member-log.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
 import { OrderedRequests } from './ordering/ordered-requests.ts'
 import type { Clock } from './timing/clock.ts'
@@ -64,6 +65,7 @@ export class Driver implements LimiterBackend {
   readonly #clockFollower: ClockFollower
   readonly #metrics: Metrics
   readonly #log: Logger
+  readonly #memberLog: MemberLog
   readonly #transport: Transport | undefined
   readonly #tracing: Tracing | undefined
   readonly #peerMessages: PeerMessages | undefined
@@ -93,6 +95,7 @@ export class Driver implements LimiterBackend {
     this.#transport = transport
     this.#tracing = tracing
     const { membership, peerMetadata } = core.replica
+    this.#memberLog = new MemberLog(log, membership)
     const self = membership.self.id
     this.#peerMessages =
       transport && new PeerMessages({ self, peerMetadata, metrics, log, queries, transport })
@@ -158,6 +161,7 @@ export class Driver implements LimiterBackend {
     this.#tickTimer.stop()
     this.#phase = 'stopped'
     this.#decidePending()
+    this.#memberLog.flush()
   }
 
   get isStopped(): boolean {
@@ -322,9 +326,11 @@ export class Driver implements LimiterBackend {
     this.#eventLoopLag.record(lateMs, nowMs)
     this.#metrics.observeTick(lateMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs, lateMs)
+    this.#memberLog.tick(nowMs)
     this.#carriedUse.tick(nowMs)
     this.core.tick(nowMs)
     this.#flushEffects()
+    this.core.replica.budget.endTick(lateMs, this.timeMs())
     this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
       for (const listener of this.#endListeners.splice(0)) listener()
@@ -353,7 +359,7 @@ export class Driver implements LimiterBackend {
   }
 
   #onClusterEvent(event: ClusterEvent): void {
-    recordClusterEvent(event, this.#metrics, this.#log, this.#tracing)
+    recordClusterEvent(event, this.#metrics, this.#log, this.#memberLog, this.#tracing)
     // There is one for each forwarded check, and it concerns only metrics and traces.
     if (event.type === 'forward_result') return
     for (const listener of this.#eventListeners) listener(event)

@@ -110,10 +110,8 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/replica.ts',
-        find: `this.#ownershipTransfer.send(peer, finalDeltaFor(peer), nowMs)
-    }`,
-        replace: `this.#ownershipTransfer.send(peer, finalDeltaFor(peer), nowMs)
-    }
+        find: `this.#ownershipTransfer.send(this.membership.linkedPeers(), nowMs, { finalDeltaFor })`,
+        replace: `this.#ownershipTransfer.send(this.membership.linkedPeers(), nowMs, { finalDeltaFor })
     this.membership.setOwnState('active', nowMs)`,
       },
     ],

@@ -20,8 +20,8 @@ export const FLEETS: readonly Defect[] = [
     'copies-not-handed-over',
     'a leaving node sends only its latest counts',
     'cluster/hand-over/hand-over-sender.ts',
-    'this.#cursor = FIRST_BATCH',
-    'this.#cursor = undefined',
+    "this.#pass = { receivers: 'owners', ring: membership.placement, cursor: FIRST_BATCH }",
+    '',
   ),
   defect(
     'late-counts-not-handed-over',

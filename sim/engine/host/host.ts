@@ -85,6 +85,7 @@ export class Host {
   #busyUntilMs = 0
   #deferredInputs: (() => void)[] = []
   #isTickDeferred = false
+  #tickDeferredMs = 0
   /** Decided checks whose answers a slow process has not sent yet. */
   readonly #delayedAnswers: {
     readonly check: ClientRequest
@@ -310,6 +311,7 @@ export class Host {
     this.#tickAtMs = Number.POSITIVE_INFINITY
     if (this.isPaused) {
       this.#scheduleTick(TICK_MS)
+      if (!this.#isTickDeferred) this.#tickDeferredMs = this.#worldMs()
       this.#isTickDeferred = true
       return
     }
@@ -392,7 +394,10 @@ export class Host {
     // Late timers fire once. A slow process runs its missed tick; one that was stopped waits for
     // the next.
     const ticks = isSlow && this.#isTickDeferred ? 1 : 0
-    if (ticks > 0) this.node.tick(this.nowMs)
+    if (ticks > 0) {
+      this.node.tick(this.nowMs)
+      this.node.replica.budget.endTick(this.#worldMs() - this.#tickDeferredMs, this.nowMs)
+    }
     this.processor?.charge(ticks * WORK_MS.tick)
     this.#isTickDeferred = false
     if (!isSlow) this.#flush()

@@ -12,13 +12,12 @@ import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import type { TableRow } from './changes/use-elsewhere.ts'
 import type { Rejection } from './check.ts'
 import { unknownRuleRejection } from './check-validation.ts'
-import { keysToTransfer } from './fair/filled-buckets.ts'
 import { derivedKeys, SLOTS_RULE } from './modifiers/slot-record.ts'
 import { levelSourceOf } from './overshoot/key-level.ts'
 import type { LimitPolicy, Rule } from './policy.ts'
 import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
-import { HEAD, NO_ROW } from './store/key-table.ts'
+import { NO_ROW } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
 import { type CountsAuthor, CountsWriter, creditRowsFirst } from './sync/counts-writer.ts'
 import {
@@ -28,6 +27,7 @@ import {
   runningDigests,
 } from './sync/digest-comparison.ts'
 import { type FindDigests, scanRows } from './sync/digest-scan.ts'
+import { keysToTransfer } from './sync/keys-to-transfer.ts'
 import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfer.ts'
 import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
 import { CountsMerger, type OnCredit, type OnUse } from './sync/merge-counts.ts'
@@ -336,24 +336,33 @@ export class Limiter {
   }
 
   /**
-   * What the next owner of the keys that `isMoved` selects may lack: own counts of the keys in use,
-   * and their exact levels, in messages that each fit into a frame. The counts are not taken: the
-   * next delta contains them again.
+   * What the next owners of keys may lack: own counts of the keys in use, and their exact levels, in
+   * messages that each fit into a frame. The counts are not taken: the next delta contains them again.
    */
-  exportKeys(isMoved: (hashHi: number) => boolean, nowMs: number): KeyExport {
-    const counts = new CountsWriter(this.actors, this.#options, nowMs)
+  exportKeys(
+    ownerOf: (hashHi: number) => NodeId | undefined,
+    nowMs: number,
+    withLevels = true,
+  ): Map<NodeId, KeyExport> {
     const { levelNumbersMax, rulesMax } = this.#options
-    const levels = new LevelsWriter(levelNumbersMax, rulesMax, nowMs)
-    for (const { store } of this.#ruleStates) {
-      const { table } = store
-      const state = this.rule(ruleOfSharedTable(store.tableName) ?? store.tableName)
-      for (const key of keysToTransfer(store, nowMs)) {
-        if (!table.hasFlag(key, HEAD) || !isMoved(table.hi(key))) continue
-        counts.addOwnRows(store, key, 0)
-        levels.addKey(store.ofKey(key), key, state?.hasOvershoot === true)
+    const levels = new Map<NodeId, LevelsWriter>()
+    const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
+      for (const { store } of this.#ruleStates) {
+        const state = this.rule(ruleOfSharedTable(store.tableName) ?? store.tableName)
+        for (const [key, owner] of keysToTransfer(store, ownerOf, withLevels, nowMs)) {
+          writerOf(owner).addOwnRows(store, key, 0)
+          const writer = levels.get(owner) ?? new LevelsWriter(levelNumbersMax, rulesMax, nowMs)
+          levels.set(owner, writer)
+          if (withLevels) writer.addKey(store.ofKey(key), key, state?.hasOvershoot === true)
+        }
       }
-    }
-    return { counts: counts.finish(), levels: levels.finish() }
+    })
+    return new Map(
+      [...levels].map(([to, writer]) => [
+        to,
+        { counts: counts.get(to) ?? [], levels: writer.finish() },
+      ]),
+    )
   }
 
   /**
@@ -561,6 +570,10 @@ export class Limiter {
       })
     })
     return { counts, next }
+  }
+
+  get rowCount(): number {
+    return this.tables.reduce((sum, { store }) => sum + store.table.highWaterRow, 0)
   }
 
   /** Sweeps one table per call; the tables take turns. `share`: the largest part of a table to read. */

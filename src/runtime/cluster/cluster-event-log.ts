@@ -2,18 +2,24 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../../telemetry/tracing/tracing.ts'
+import type { MemberLog } from './member-log.ts'
 
 /** Records a cluster event in the metrics, in traces and, if it matters to operators, in the log. */
 export function recordClusterEvent(
   event: ClusterEvent,
   metrics: Metrics,
   log: Logger,
+  memberLog: MemberLog,
   tracing?: Tracing,
 ): void {
   tracing?.onClusterEvent(event)
   switch (event.type) {
     case 'member':
-      log.info({ event: 'member', id: event.id, name: event.name, state: event.state })
+    case 'member_ended':
+    case 'member_forgotten':
+    case 'link':
+    case 'breaker':
+      memberLog.record(event)
       break
     case 'joined_alone':
       log.warn(
@@ -47,24 +53,15 @@ export function recordClusterEvent(
         'this node has no room for all counts of a leaving peer: raise keysMax so that the smallest cluster can hold all keys',
       )
       break
-    case 'member_ended':
-      log.info({ event: 'member_ended', id: event.id, name: event.name, evidence: event.evidence })
-      break
     case 'evidence_doubted':
       log.warn(
         { event: 'evidence_doubted', id: event.id, name: event.name, evidence: event.evidence },
         'this member has left the name of the seeds, but keeps its share under on_partition closed and share: if it has ended, run weir cluster forget; if the name also lists nodes that are cut off, set --seeds-list-all-nodes true',
       )
       break
-    case 'member_forgotten':
-      log.info({ event: 'member_forgotten', id: event.id })
-      break
     case 'ring_changed':
       metrics.countRingChange()
-      log.info({ event: 'ring_changed', view: event.view, members: event.members })
-      break
-    case 'link':
-      log.info({ event: event.up ? 'link_up' : 'link_down', peer: event.peer })
+      memberLog.record(event)
       break
     case 'rumour_refuted':
       log.warn({ event: 'rumour_refuted', refutation: event.refutation })
@@ -83,9 +80,6 @@ export function recordClusterEvent(
       break
     case 'forward_stale':
       log.debug({ event: 'forward_stale', peer: event.peer, checks: event.checks })
-      break
-    case 'breaker':
-      log.info({ event: event.open ? 'breaker_open' : 'breaker_closed', peer: event.peer })
       break
     case 'fallback':
       metrics.countFallback(event.reason)

@@ -12,6 +12,7 @@ import {
   REPAIR_JOBS_MAX,
 } from '../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { WorkBudget } from '../../../cluster/work-budget.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -40,7 +41,7 @@ function replica(
   configured: CopiesWanted = 'all',
   members: readonly string[] = [],
 ) {
-  const limiter = limiterOf(rules, name, { numbersMax: 60 })
+  const limiter = limiterOf(rules, name, { numbersMax: 60, keysMax: 2_000 })
   const outbox = new Outbox()
   const id = name as NodeId
   const membership = new Membership(memberRecord(name), 500, NOW_MS, {
@@ -59,6 +60,7 @@ function replica(
     replicaSets,
     random: seededRandom(1),
     outbox,
+    budget: new WorkBudget({ rowCount: () => limiter.rowCount }),
     isCongested: (peer: NodeId) => congested.has(peer),
     hasOtherRules: (peer: NodeId) => withOtherRules.has(peer),
   }
@@ -108,6 +110,26 @@ describe('anti-entropy', () => {
     expect(a.antiEntropy.isSynced(b.id)).toBe(true)
     expect(liveCounts(a.limiter, keys, NOW_MS)).toHaveLength(40)
     expect(liveCounts(b.limiter, keys, NOW_MS)).toEqual(liveCounts(a.limiter, keys, NOW_MS))
+  })
+
+  it('shows a joiner each second that a long scan goes on', () => {
+    const a = replica('n1', [SLOW], 2, ['n1', 'n2', 'n3'])
+    const joiner = memberRecord('n4', 'joining')
+    a.membership.merge(joiner, NOW_MS)
+    a.membership.onLinkUp(joiner.id, NOW_MS)
+    admit(
+      a,
+      Array.from({ length: 1_000 }, (_, index) => `key ${index}`),
+    )
+    a.antiEntropy.onDigest(
+      joiner.id,
+      { type: 'digest', round: 1, blocks: [], isPairwise: true },
+      NOW_MS,
+    )
+    a.antiEntropy.tick(noPeers, NOW_MS)
+    expect(sent(a)).toEqual([])
+    a.antiEntropy.tick(noPeers, NOW_MS + 1_000)
+    expect(sent(a)).toMatchObject([{ type: 'repair', isLast: false }])
   })
 
   it('sends no counts if nothing differs, but still answers', () => {

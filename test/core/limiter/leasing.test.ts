@@ -22,6 +22,7 @@ import {
   SLIDING,
 } from '../../support/core/policies.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
+import { exportAll } from './export-all.ts'
 
 const FOR_MS = 100
 const ROUNDING = 1e-6
@@ -100,7 +101,7 @@ describe('a lease', () => {
     const limiter = limiterWithLeases(policyOf(1, 3_600_000, 100))
     check(limiter, 1, NOW_MS)
     leaseOf(limiter, 20, NOW_MS)
-    const [[block] = []] = limiter.exportKeys(() => true, NOW_MS).levels
+    const [[block] = []] = exportAll(limiter, NOW_MS).levels
     expect(block?.entries[2]).toBe(21 * 3_600_000)
     expect(adjust(limiter, 'reset', 0, NOW_MS)).toMatchObject({ remaining: 80 })
   })

@@ -5,6 +5,7 @@ import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
 import { isFairBucket, lowestLevel } from '../fair/fair-levels.ts'
 import { type Limit, policiesOf } from '../limit.ts'
+import { countedWithCopies } from '../store/extra-charges.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
 import { limitsName } from '../tables/limits-name.ts'
@@ -148,7 +149,7 @@ function levelWithoutShare(store: KeyStore, key: number, index: number, nowMs: n
   const level = store.level(key, index, nowMs)
   const isBucket = (store.limits[index] as Limit).drainPerMs > 0
   if (!isBucket || store.chargedMultiplier(key) === 1) return level
-  return Math.min(level, store.replicatedLevel(key, index, nowMs))
+  return Math.min(level, countedWithCopies(store, key, index, nowMs))
 }
 
 /** For limits whose windows open with their first use: how long ago the window opened. Otherwise 0. */

@@ -59,6 +59,7 @@ export class KeyLister {
     const { limiter, replica } = this.#dependencies
     return new NearKeys({
       limiter,
+      budget: replica.budget,
       isOwned: (hi) => ownsKey(replica, hi),
       listingOf: (key, isPinned, nowMs) => this.#review(key, isPinned, nowMs),
       onChange: (id) => this.onChange(id),

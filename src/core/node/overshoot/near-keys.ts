@@ -1,3 +1,5 @@
+import { STEP_ROWS_MAX } from '../../../../cluster/resource-limits.ts'
+import type { WorkBudget } from '../../../../cluster/work-budget.ts'
 import type { UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
@@ -27,12 +29,12 @@ interface ListedKey extends KeyOfRule {
   usedUp: UsedUp | undefined
 }
 
-/** The work of one tick: for a scan of all keys, and afterwards for the review of the listed ones. */
-const SCAN_ROWS_PER_TICK = 8_192
+/** Each tick without a scan reviews so many listed keys, and two more for each new one. */
 const REVIEWED_KEYS_PER_TICK = 32
 
 export interface NearKeysOptions {
   readonly limiter: Limiter
+  readonly budget: WorkBudget
   readonly isOwned: (hashHi: number) => boolean
   /** What the list has to say about a key now. Undefined: nothing. */
   readonly listingOf: (key: KeyOfRule, isPinned: boolean, nowMs: number) => Listing | undefined
@@ -147,7 +149,12 @@ export class NearKeys {
 
   tick(nowMs: number): void {
     if (this.#scan === undefined) this.#reviewSome(nowMs)
-    for (let rows = 0; rows < SCAN_ROWS_PER_TICK && this.#scan !== undefined; rows++) {
+    else this.#scanSome(nowMs)
+  }
+
+  #scanSome(nowMs: number): void {
+    const rowsMax = this.#options.budget.take('near keys', nowMs)
+    for (let rows = 0; rows < rowsMax && this.#scan !== undefined; rows++) {
       const { done, value } = this.#scan.next()
       if (done) this.#scan = undefined
       else if (value) this.review(value, nowMs)
@@ -156,7 +163,7 @@ export class NearKeys {
 
   /** Updates keys that have got tokens back without a further check. */
   #reviewSome(nowMs: number): void {
-    const most = Math.min(SCAN_ROWS_PER_TICK, REVIEWED_KEYS_PER_TICK + this.#dueReviews)
+    const most = Math.min(2 * STEP_ROWS_MAX, REVIEWED_KEYS_PER_TICK + this.#dueReviews)
     this.#dueReviews = 0
     for (let keys = 0; keys < most; keys++) {
       const { value } = this.#review.next()

@@ -20,6 +20,7 @@ import {
   SLIDING,
 } from '../../../support/core/policies.ts'
 import { sampledRuns } from '../../../support/quick-sample.ts'
+import { exportAll } from '../export-all.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 // A limit counts everything that a key has used, whatever limits applied at that time.
@@ -256,7 +257,7 @@ describe('the time of the last use in a window from the first hit', () => {
 
   test.each(['counts', 'counts and levels'])('is known to a successor that has the %s', (sent) => {
     const [owner, successor] = [usedNode(), limiterOf([ruleOf(policyOf(9, SECOND_MS, 9))], 'n2')]
-    const { counts, levels } = owner.exportKeys(() => true, NOW_MS)
+    const { counts, levels } = exportAll(owner, NOW_MS)
     for (const message of counts) successor.merge(message, undefined, NOW_MS)
     for (const message of sent === 'counts' ? [] : levels) {
       successor.importLevels(message, () => true, NOW_MS)

@@ -4,6 +4,7 @@ import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { RuleState } from '../../../../src/core/limiter/tables/rule-state.ts'
 import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { exportAll } from '../export-all.ts'
 import { stateFor } from '../own-limits.ts'
 
 const RULE = ruleOf(policyOf(100, 1_000, 100))
@@ -30,7 +31,7 @@ function useSteadily(limiter: Limiter): number {
 }
 
 function transferKeys(from: Limiter, to: Limiter, nowMs: number): void {
-  const { counts, levels } = from.exportKeys(everything, nowMs)
+  const { counts, levels } = exportAll(from, nowMs)
   for (const message of counts) to.merge(message, undefined, nowMs)
   for (const message of levels) to.importLevels(message, everything, nowMs)
 }
@@ -40,8 +41,7 @@ describe('a transferred key', () => {
     const [from, to, other] = createLimiters()
     const nowMs = useSteadily(from)
     transferKeys(from, to, nowMs)
-    for (const message of from.exportKeys(everything, nowMs).counts)
-      other.merge(message, 'n1' as never, nowMs)
+    for (const message of exportAll(from, nowMs).counts) other.merge(message, 'n1' as never, nowMs)
     expect(take(other, 100, nowMs)).toBeLessThan(10)
     const room = take(from, 100, nowMs)
     expect(room).toBeGreaterThan(45)
@@ -52,8 +52,7 @@ describe('a transferred key', () => {
     const [from, to, other] = createLimiters()
     const nowMs = useSteadily(from)
     take(other, 20, nowMs)
-    for (const message of other.exportKeys(everything, nowMs).counts)
-      to.merge(message, 'n3' as never, nowMs)
+    for (const message of exportAll(other, nowMs).counts) to.merge(message, 'n3' as never, nowMs)
     transferKeys(from, to, nowMs)
     const room = take(from, 100, nowMs)
     expect(take(to, 100, nowMs)).toBeLessThanOrEqual(room - 20)
@@ -64,8 +63,7 @@ describe('a transferred key', () => {
     const nowMs = useSteadily(from)
     const to = limiterOf([RULE], 'n2', { incarnation: nowMs * 2 ** INCARNATION_RANDOM_BITS })
     expect(take(other, 100, nowMs)).toBe(100)
-    for (const message of other.exportKeys(everything, nowMs).counts)
-      to.merge(message, 'n3' as never, nowMs)
+    for (const message of exportAll(other, nowMs).counts) to.merge(message, 'n3' as never, nowMs)
     transferKeys(from, to, nowMs)
     expect(take(to, 100, nowMs)).toBe(0)
   })
@@ -86,7 +84,7 @@ describe('a transferred key', () => {
   it('never has a higher level than its counts allow', () => {
     const [from, to] = twoLimiters(RULE)
     take(from, 10, NOW_MS)
-    const { counts, levels } = from.exportKeys(everything, NOW_MS)
+    const { counts, levels } = exportAll(from, NOW_MS)
     for (const message of counts) to.merge(message, undefined, NOW_MS)
     const forged = levels.flat().map((block) => {
       const entries = block.entries.map((number, at) => (at < 2 ? number : 1e6))
@@ -101,7 +99,7 @@ describe('a transferred key', () => {
     const slow = limiterOf([ruleOf(policyOf(10, 1_000, 100))], 'n2')
     const to = limiterOf([RULE], 'n3')
     const nowMs = useSteadily(from)
-    const { counts, levels } = from.exportKeys(everything, nowMs)
+    const { counts, levels } = exportAll(from, nowMs)
     for (const message of counts) to.merge(message, undefined, nowMs)
     for (const message of levels) slow.importLevels(message, everything, nowMs)
     for (const message of levels) to.importLevels(message, () => false, nowMs)
@@ -112,11 +110,11 @@ describe('a transferred key', () => {
   it('is transferred whether or not its counts were sent before, and they stay unsent', () => {
     const from = limiterOf([RULE], 'n1')
     take(from, 10, NOW_MS)
-    expect(from.exportKeys(everything, NOW_MS).levels.flat()).toHaveLength(1)
+    expect(exportAll(from, NOW_MS).levels.flat()).toHaveLength(1)
     expect(from.dirtyKeys).toBe(1)
     from.takeDelta(0, NOW_MS)
-    expect(from.exportKeys(everything, NOW_MS).levels.flat()).toHaveLength(1)
-    expect(from.exportKeys(() => false, NOW_MS).levels).toEqual([])
+    expect(exportAll(from, NOW_MS).levels.flat()).toHaveLength(1)
+    expect(from.exportKeys(() => undefined, NOW_MS).size).toBe(0)
   })
 })
 
@@ -150,7 +148,7 @@ describe('many transferred keys', () => {
   it('use messages with at most the maximum of numbers and rules', () => {
     const from = limiterOf([RULE], 'n1', { levelNumbersMax: 50 })
     for (let key = 0; key < 100; key++) check(from, 1, NOW_MS, `key ${key}`)
-    const { levels } = from.exportKeys(everything, NOW_MS)
+    const { levels } = exportAll(from, NOW_MS)
     const sizes = levels.map((blocks) =>
       blocks.reduce((sum, { entries }) => sum + entries.length, 0),
     )
@@ -164,7 +162,7 @@ test('a debt above the maximum of a frame is sent as that maximum', () => {
   const state = stateOf(from)
   const third = { type: 'share', share: { reached: 1, members: 3 } } as const
   expect(state.decide(state.hash('key'), 50_000_000, NOW_MS, third).type).toBe('allowed')
-  const [block] = from.exportKeys(everything, NOW_MS).levels.flat()
+  const [block] = exportAll(from, NOW_MS).levels.flat()
   expect(block?.entries.at(-3)).toBe(Number.MAX_SAFE_INTEGER)
   expect(block?.entries.every(Number.isSafeInteger)).toBe(true)
 })

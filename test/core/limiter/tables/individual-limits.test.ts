@@ -17,6 +17,7 @@ import {
   twoLimiters,
 } from '../../../support/core/limiters.ts'
 import { FIRST_HIT, limitBy, policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { exportAll } from '../export-all.ts'
 import { stateFor, take } from '../own-limits.ts'
 
 const MINUTE_MS = 60_000
@@ -194,7 +195,7 @@ describe('another node', () => {
     take(one, limits, 15)
     const laterMs = NOW_MS + 30_000
     expect(take(one, limits, 0, laterMs)).toBe(15)
-    const { counts, levels } = one.exportKeys(() => true, laterMs)
+    const { counts, levels } = exportAll(one, laterMs)
     for (const message of counts) other.merge(message, one.actors.self.node, laterMs)
     for (const message of levels) other.importLevels(message, () => true, laterMs)
     expect(take(other, limits, 0, laterMs)).toBe(15)
@@ -296,7 +297,7 @@ test('the levels of many keys fit into one message if few limits take turns', ()
   const limiter = limiterOf([RULE])
   const plans = [[policyOf(20, MINUTE_MS, 20)], [policyOf(30, MINUTE_MS, 30)]]
   for (let key = 0; key < 100; key++) take(limiter, plans[key % 2], 1, NOW_MS, `key ${key}`)
-  expect(limiter.exportKeys(() => true, NOW_MS).levels).toHaveLength(1)
+  expect(exportAll(limiter, NOW_MS).levels).toHaveLength(1)
 })
 
 test('long names leave fewer levels in a message, so that it fits into a frame', () => {
@@ -306,7 +307,7 @@ test('long names leave fewer levels in a message, so that it fits into a frame',
     Array.from({ length: 8 }, (_, limit) => policyOf(1e8 + plan, 1e8 + limit, 1e8 + plan)),
   )
   for (let key = 0; key < 300; key++) take(limiter, plans[key % rulesMax], 1, NOW_MS, `key ${key}`)
-  const { levels } = limiter.exportKeys(() => true, NOW_MS)
+  const { levels } = exportAll(limiter, NOW_MS)
   const sizes = levels.map((blocks) => {
     return blocks.reduce((sum, { rule, entries }) => sum + rule.length + 9 * entries.length, 0)
   })
