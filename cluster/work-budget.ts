@@ -29,7 +29,7 @@ export interface WorkBudgetDependencies {
  *   because the node then lacks processor time.
  * - Joins and hand-overs have deadlines. So large tables get larger steps and shorter pauses.
  *
- * A fixed number of rows does not work: it takes a hundred times as long in a new process with a tenth of
+ * A fixed number of rows does not work: it takes far longer in a new process with a tenth of
  * a core. Node.js accepts one connection in each turn of its event loop, so long steps lock new clients out.
  */
 export class WorkBudget {

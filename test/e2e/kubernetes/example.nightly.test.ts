@@ -86,7 +86,7 @@ test(
       checkOf(url, 'per-user', 'load'),
       async () => {
         await scale(10)
-        // Above 8 nodes, only three hold each of these keys.
+        // With more than 8 nodes, a key has only three copies, so the scale-in must hand them over.
         expect(await release.admitted('b', url)).toBeGreaterThanOrEqual(100)
         await scale(3)
       },
