@@ -23,6 +23,8 @@ export interface StreamOpener {
   /** The node offers a stream while checks wait. */
   onOffer(): void
   readonly isOpening: boolean
+  /** Whether that stream replaces one that has worked, so that checks can rely on it. */
+  readonly isReopening: boolean
 }
 
 /** Sends requests to one node. Deadlines are the responsibility of the caller. */
@@ -195,7 +197,8 @@ export class HttpPool implements RequestPool, ConnectionListener {
   }
 
   get #hasEnoughNewConnections(): boolean {
-    if (!this.#connector.isLocal || !first(this.#waiting)?.fitsStream) return false
+    const isWaitShort = this.#connector.isLocal || this.streams?.isReopening
+    if (!isWaitShort || !first(this.#waiting)?.fitsStream) return false
     const unanswered = this.#unanswered.size
     const answered = this.#busy.size - unanswered
     if (this.streams?.isOpening) return this.#opening.size + this.#busy.size >= FIRST_CONNECTIONS

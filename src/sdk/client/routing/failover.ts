@@ -153,7 +153,9 @@ class Failover<Result> {
     const { body, hold, fitsStream } = this.#request
     const isHeld = hold !== undefined
     const timerMs = this.#startTimer(isHeld || this.#candidates.isEmpty ? 1 : 0.5)
-    const timeoutMs = Math.min(timerMs, this.#deadlineMs)
+    // The last node would otherwise wait for the same silent nodes, and answer at the very last moment.
+    const isLastResort = this.#candidates.isEmpty && this.#pending.length > 0
+    const timeoutMs = isLastResort ? Math.ceil(timerMs / 2) : Math.min(timerMs, this.#deadlineMs)
     const text = isHeld && !this.#isFirstNode ? hold.bodyFor(timerMs - timeoutMs) : body
     this.#isFirstNode = false
     const checkId = fitsStream && upstream.usesIds ? crypto.randomUUID() : undefined

@@ -21,6 +21,8 @@ export class CheckPool implements RequestPool, StreamOpener {
   #stream: StreamConnection | undefined
   /** Opens while an old stream still takes checks, so that none needs a request of its own. */
   #successor: StreamConnection | undefined
+  /** The stream that has taken the place of an expired one. */
+  #reopened: StreamConnection | undefined
   #pausedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(httpPool: HttpPool, connector: Connector) {
@@ -33,6 +35,10 @@ export class CheckPool implements RequestPool, StreamOpener {
     return this.#stream?.state === 'opening'
   }
 
+  get isReopening(): boolean {
+    return this.#reopened?.state === 'opening'
+  }
+
   onOffer(): void {
     if (this.#stream === undefined) this.#replaceStream()
   }
@@ -40,6 +46,7 @@ export class CheckPool implements RequestPool, StreamOpener {
   post(request: PendingRequest): void {
     if (this.#stream?.needsSuccessor) this.#renew(this.#stream)
     if (this.#stream?.post(request)) return
+    if (this.#stream?.hasExpired) this.#reopen()
     this.#httpPool.post(request)
     if (!this.isOpening) this.#replaceStream()
   }
@@ -64,6 +71,14 @@ export class CheckPool implements RequestPool, StreamOpener {
     old.retire()
     this.#stream = this.#successor
     this.#successor = undefined
+  }
+
+  /** Needs no new offer. Until one came, a burst after a pause would open dozens of connections. */
+  #reopen(): void {
+    this.#successor?.destroy()
+    this.#successor = undefined
+    this.#reopened = this.#open()
+    this.#stream = this.#reopened
   }
 
   #open(): StreamConnection {

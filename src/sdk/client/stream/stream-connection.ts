@@ -49,6 +49,8 @@ export class StreamConnection {
   state: 'opening' | 'open' | 'refused' | 'ending' = 'opening'
   /** Whether its lifetime ends soon. */
   needsSuccessor = false
+  /** Whether it has carried checks, and has then ended without a fault because of a pause. */
+  hasExpired = false
   readonly #connector: Connector
   readonly #lifetime: Lifetime
   readonly #socket: Socket
@@ -101,6 +103,7 @@ export class StreamConnection {
       // The server may close an idle connection before it reads the check.
       const isIdle = nowMs - this.#usedMs >= this.#reusableMs
       if (isIdle || !this.#connector.allows(this.#lifetime, nowMs)) {
+        this.hasExpired = this.#lastId > 0 && (isIdle || nowMs >= this.#lifetime.endMs)
         this.#end()
         return false
       }

@@ -93,6 +93,19 @@ test('a slow response is accepted after the next node was asked', async () => {
   expect(silent.asked).toEqual([CHECK])
 })
 
+test('after a silent node, the last one has to answer well before the deadline', async () => {
+  const silent = await startScripted(() => 'silence')
+  const timeoutsMs: number[] = []
+  const url = await serveHttp((request, response) => {
+    timeoutsMs.push(Number(request.resume().headers['weir-timeout-ms']))
+    response.end(JSON.stringify(DECISION))
+  })
+  await openClient([silent.url, url], { deadlineMs: 400 }).check(CHECK)
+  await openClient([NO_SERVER, url], { deadlineMs: 400 }).check(CHECK)
+  expect(timeoutsMs[0]).toBeLessThanOrEqual(100)
+  expect(timeoutsMs[1]).toBeGreaterThan(300)
+})
+
 describe('a request that would count twice', () => {
   const calls: [string, (asking: Client) => Promise<unknown>][] = [
     ['reserve', (asking) => asking.reserve(CHECK)],
