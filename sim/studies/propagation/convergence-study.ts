@@ -15,7 +15,7 @@ import { isLarge, passMs } from '../protocol.ts'
 import { curveOf, mean } from '../statistics.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { deferredShare, delayFindings } from './delay-findings.ts'
-import { FANOUT, HOP_MS, pushRounds, relayMs, serfRounds } from './epidemic-model.ts'
+import { FANOUT, HOP_MS, hopCount, pushRounds, relayMs, serfRounds } from './epidemic-model.ts'
 import {
   fullPropagationMs,
   knownShareCurve,
@@ -126,11 +126,12 @@ export const convergenceStudy: Study = {
           value: formatMs(meanMs(busy)),
         },
         { label: 'the same, 99 of 100 times', value: formatMs(p99Ms(busy)) },
-        { label: 'on average in a quiet cluster', value: formatMs(meanMs(quiet)) },
+        { label: 'the same with relays on the tick, by formula', value: formatMs(pushMs(nodes)) },
         {
           label: 'until replicas are equal after a split, at most',
           value: formatMs(Math.max(...recoveries.map(worstMs))),
         },
+        { label: 'until all holders know in a quiet cluster', value: formatMs(meanMs(quiet)) },
       ],
       figures: [clusterSizeFigure(propagations), lossFigure(losses), recoveryFigure(recoveries)],
       tables: [clusterSizeTable(propagations), lossTable(losses), recoveryTable(recoveries)],
@@ -227,21 +228,23 @@ function recoveryFigure(recoveries: readonly RecoveryTimes[]): Figure {
 }
 
 function clusterSizeTable(sizes: readonly SizeRuns[]): Table {
-  const title = 'Time until all holders know'
-  const caption = `Milliseconds. g = ${GOSSIP_INTERVAL_MS} ms is the gossip interval. A small cluster relays counts over h hops of δ = ${HOP_MS} ms, in a mesh of degree ${FANOUT}. In a large one, each peer has one turn in a pass, and deferred counts wait for more than one round.`
+  const title = 'Time until all nodes know'
+  const caption = `Milliseconds until all nodes that hold the key know. g = ${GOSSIP_INTERVAL_MS} ms is the gossip interval. A small cluster relays counts over h hops of δ = ${HOP_MS} ms, in a mesh of degree ${FANOUT}. The formulas with h apply only there. In a large one, each peer has one turn in a pass, and deferred counts wait for more than one round.`
   return tableOf({ title, caption }, sizes, {
     nodes: ({ nodes }) => nodes,
-    holders: ({ busy }) => busy.holders,
     mean: ({ busy }) => roundTo(meanMs(busy)),
+    'g/2 + hδ': ({ nodes }) => roundTo(relayMs(GOSSIP_INTERVAL_MS / 2, nodes)),
     '99th percentile': ({ busy }) => roundTo(p99Ms(busy)),
     worst: ({ busy }) => roundTo(fullPropagationMs(busy).at(-1) ?? 0),
-    deferred: ({ busy }) => formatPercent(deferredShare(busy)),
-    'mean if quiet': ({ quiet }) => roundTo(meanMs(quiet)),
-    'g/2 + hδ': ({ nodes }) =>
-      isLarge(nodes) ? '' : roundTo(relayMs(GOSSIP_INTERVAL_MS / 2, nodes)),
-    pass: ({ nodes }) => (isLarge(nodes) ? roundTo(passMs({ nodes })) : ''),
+    'g + hδ': ({ nodes }) => roundTo(relayMs(GOSSIP_INTERVAL_MS, nodes)),
+    'hops, h': ({ nodes }) => roundTo(hopCount(nodes), 1),
+    'push rounds': ({ nodes }) => roundTo(pushRounds(nodes), 1),
     'push on the tick': ({ nodes }) => roundTo(pushMs(nodes)),
     "Serf's model": ({ nodes }) => roundTo(serfMs(nodes)),
+    holders: ({ busy }) => busy.holders,
+    deferred: ({ busy }) => formatPercent(deferredShare(busy)),
+    'mean if quiet': ({ quiet }) => roundTo(meanMs(quiet)),
+    pass: ({ nodes }) => (isLarge(nodes) ? roundTo(passMs({ nodes })) : ''),
   })
 }
 

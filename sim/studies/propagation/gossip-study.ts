@@ -136,7 +136,7 @@ export const gossipStudy: Study = {
       ],
       tables: [
         ownerFailuresTable(failures, failureNodes),
-        settingsTable(settings, isLarge(nodes) ? TURN_FORMULAS : meshFormulas(nodes, keysPerS)),
+        settingsTable(settings, nodes, keysPerS),
       ],
     }
   },
@@ -173,46 +173,29 @@ function ownerFailuresTable(failures: readonly OwnerFailure[], nodes: number): T
   })
 }
 
-/** The columns with the expected time and frames of one protocol. */
-interface Formulas
-  extends Record<'time' | 'frames', Record<string, (setting: GossipSetting) => Cell>> {
-  readonly caption: string
+const TURN_CAPTION =
+  'Those formulas are for small clusters. This one follows the last two, in which F is the peers of a round: the fanout, but at least 3 and ln N. A busy node sends each of them a heartbeat and counts. The order of turns is random, so a count waits up to two passes through all peers. A quiet node sends its counts with the next round.'
+const TURN_FORMULAS: Record<string, (setting: GossipSetting) => Cell> = {
+  '2g·(N - 1)/F': (setting) => roundTo(2 * passMs(setting)),
+  '2F/g': (setting) => roundTo((2_000 * peersPerRound(setting)) / setting.intervalMs, 1),
 }
 
-const TURN_FORMULAS: Formulas = {
-  caption:
-    'g is the interval, and F the peers of a round: the fanout, but at least 3 and ln N. A busy node sends each of them a heartbeat and counts. The order of turns is random, so a count waits up to two passes through all peers. A quiet node sends its counts with the next round.',
-  time: { '2g·(N - 1)/F': (setting) => roundTo(2 * passMs(setting)) },
-  frames: {
-    '2F/g': (setting) => roundTo((2_000 * peersPerRound(setting)) / setting.intervalMs, 1),
-  },
-}
-
-function meshFormulas(nodes: number, keysPerS: number): Formulas {
-  const caption = `g is the interval, h the hops (log_(F-1) N for a fanout F above 2, else N/2), δ = ${HOP_MS} ms the average latency of a hop. In each interval a node sends a heartbeat to every other one, and relays to F peers the gossip of the share p of nodes that have new admissions: (N - 1)·(1 + p·F)/g frames. F is the minimum: peers may also select a node that has enough peers already, which adds a fifth to a quarter.`
+function settingsTable(settings: readonly GossipSetting[], nodes: number, keysPerS: number): Table {
+  const meshCaption = `g is the interval, h the hops (log_(F-1) N for a fanout F above 2, else N/2), δ = ${HOP_MS} ms the average latency of a hop. In each interval a node sends a heartbeat to every other one, and relays to F peers the gossip of the share p of nodes that have new admissions: (N - 1)·(1 + p·F)/g frames. F is the minimum: peers may also select a node that has enough peers already, which adds a fifth to a quarter.`
   const expectedFramesPerS = ({ fanout, intervalMs }: GossipSetting) => {
     const gossipingShare = 1 - Math.exp((-intervalMs * keysPerS) / 1_000 / nodes)
     return ((nodes - 1) * (1 + gossipingShare * Math.min(fanout, nodes - 1)) * 1_000) / intervalMs
   }
-  return {
-    caption,
-    time: { 'g + hδ': ({ intervalMs, fanout }) => roundTo(relayMs(intervalMs, nodes, fanout)) },
-    frames: { '(N - 1)·(1 + p·F)/g': (setting) => roundTo(expectedFramesPerS(setting), 1) },
-  }
-}
-
-function settingsTable(
-  settings: readonly GossipSetting[],
-  { caption, time, frames }: Formulas,
-): Table {
+  const caption = isLarge(nodes) ? `${meshCaption} ${TURN_CAPTION}` : meshCaption
   return tableOf({ title: 'Measured and formula', caption }, settings, {
     'interval, ms': ({ intervalMs }) => intervalMs,
     fanout: ({ fanout }) => fanout,
     'all know, ms': ({ p99Ms }) => roundTo(p99Ms),
-    ...time,
+    'g + hδ': ({ intervalMs, fanout }) => roundTo(relayMs(intervalMs, nodes, fanout)),
     'frames/s': ({ messagesPerS }) => roundTo(messagesPerS, 1),
-    ...frames,
+    '(N - 1)·(1 + p·F)/g': (setting) => roundTo(expectedFramesPerS(setting), 1),
     'kB/s': ({ bytesPerS }) => roundTo(bytesPerS / 1_000, 1),
     'bytes per frame': ({ bytesPerS, messagesPerS }) => roundTo(bytesPerS / messagesPerS),
+    ...(isLarge(nodes) && TURN_FORMULAS),
   })
 }

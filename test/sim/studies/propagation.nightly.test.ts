@@ -82,9 +82,9 @@ test('the convergence study measures what its formulas say, at all sizes up to t
     [3],
   ])
   const report = runStudy(convergenceStudy, { seed: 1, nodes: 10, seeds: 1 })
-  const measured = columnOf(report, 'Time until all holders know', 'mean')
-  const formula = columnOf(report, 'Time until all holders know', 'g/2 + hδ')
-  expect(columnOf(report, 'Time until all holders know', 'holders')).toEqual([3, 8, 3])
+  const measured = columnOf(report, 'Time until all nodes know', 'mean')
+  const formula = columnOf(report, 'Time until all nodes know', 'g/2 + hδ')
+  expect(columnOf(report, 'Time until all nodes know', 'holders')).toEqual([3, 8, 3])
   expect(measured[2]).toBeGreaterThan(1.7 * Number(measured[1]))
   for (const [row, ms] of measured.slice(0, 2).entries()) {
     expect(Math.abs(Number(ms) - Number(formula[row]))).toBeLessThan(30)
