@@ -174,7 +174,7 @@ function ownerFailuresTable(failures: readonly OwnerFailure[], nodes: number): T
 }
 
 const TURN_CAPTION =
-  'Those formulas are for small clusters. This one follows the last two, in which F is the peers of a round: the fanout, but at least 3 and ln N. A busy node sends each of them a heartbeat and counts. The order of turns is random, so a count waits up to two passes through all peers. A quiet node sends its counts with the next round.'
+  'Those formulas are for small clusters. For this cluster, use the last two columns. There, F is the peers of a round: the fanout, but at least 3 and ln N. A busy node sends each of them a heartbeat and counts. The order of turns is random, so a count waits up to two passes through all peers. A quiet node sends its counts with the next round.'
 const TURN_FORMULAS: Record<string, (setting: GossipSetting) => Cell> = {
   '2g·(N - 1)/F': (setting) => roundTo(2 * passMs(setting)),
   '2F/g': (setting) => roundTo((2_000 * peersPerRound(setting)) / setting.intervalMs, 1),

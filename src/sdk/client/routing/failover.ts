@@ -150,11 +150,11 @@ class Failover<Result> {
       else this.#startTimer(1)
       return
     }
-    const { body, hold, fitsStream } = this.#request
+    const { body, hold, fitsStream, queueMs } = this.#request
     const isHeld = hold !== undefined
     const timerMs = this.#startTimer(isHeld || this.#candidates.isEmpty ? 1 : 0.5)
     // The last node would otherwise wait for the same silent nodes, and answer at the very last moment.
-    const isLastResort = this.#candidates.isEmpty && this.#pending.length > 0
+    const isLastResort = this.#candidates.isEmpty && this.#pending.length > 0 && !queueMs
     const timeoutMs = isLastResort ? Math.ceil(timerMs / 2) : Math.min(timerMs, this.#deadlineMs)
     const text = isHeld && !this.#isFirstNode ? hold.bodyFor(timerMs - timeoutMs) : body
     this.#isFirstNode = false

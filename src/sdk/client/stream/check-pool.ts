@@ -73,7 +73,7 @@ export class CheckPool implements RequestPool, StreamOpener {
     this.#successor = undefined
   }
 
-  /** Needs no new offer. Until one came, a burst after a pause would open dozens of connections. */
+  /** Waiting for a new offer would let a burst after a pause open dozens of connections. */
   #reopen(): void {
     this.#successor?.destroy()
     this.#successor = undefined

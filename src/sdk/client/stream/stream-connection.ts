@@ -281,6 +281,9 @@ export class StreamConnection {
 
   #fail(error: Error): void {
     clearTimeout(this.#openTimer)
+    // A node cuts a stream that has been idle for long.
+    const isUnused = this.state === 'open' && this.#sent.size + this.#queued.length === 0
+    if (isUnused) this.hasExpired = this.#lastId > 0 && performance.now() >= this.#lifetime.endMs
     const wasOpening = this.state === 'opening'
     if (error instanceof UpgradeRefusedError) this.state = 'refused'
     if (this.state !== 'refused') this.state = 'ending'

@@ -231,17 +231,22 @@ test('an old stream gets a successor before it ends, so that no check needs a re
   expect(relay.count('POST /v1/check')).toBe(0)
 })
 
-test('a stream that grows old in a pause is replaced at once, also to another machine', async () => {
-  usePatientTimers()
-  const relay = await Relay.start((await startServers()).url)
-  // The client does not recognise this form of the loopback address.
-  const client = openClient(relay.url.replace('127.0.0.1', '[::ffff:127.0.0.1]'))
-  await openStreams(client, relay)
-  vi.advanceTimersByTime(16_000)
-  expect((await checkMany(client, 200)).filter(({ failure }) => failure)).toEqual([])
-  expect(relay.count('GET /v1/stream')).toBe(1)
-  expect(relay.count('POST /v1/check')).toBeLessThan(50)
-})
+test.each(['grows old', 'is cut'])(
+  'a stream that %s in a pause is replaced at once',
+  async (end) => {
+    usePatientTimers()
+    const relay = await Relay.start((await startServers()).url)
+    // The client takes this form of the loopback address for another machine.
+    const client = openClient(relay.url.replace('127.0.0.1', '[::ffff:127.0.0.1]'))
+    await openStreams(client, relay)
+    vi.advanceTimersByTime(16_000)
+    if (end === 'is cut') relay.closeConnections()
+    await new Promise((resume) => setTimeout(resume, 20))
+    expect((await checkMany(client, 200)).filter(({ failure }) => failure)).toEqual([])
+    expect(relay.count('GET /v1/stream')).toBe(1)
+    expect(relay.count('POST /v1/check')).toBeLessThan(50)
+  },
+)
 
 test('rare checks do not each open a stream', async () => {
   usePatientTimers()
