@@ -60,7 +60,9 @@ export function recordDecision(
   nowMs: number,
 ): void {
   const isSplit = ofSide.type === 'fair'
-  const isRefusal = decision.type === 'refused'
+  // An adjustment is answered with a refusal if the key owes tokens, such as those of a check that counts twice
+  // until its undo. The key has not run into its limit then.
+  const isRefusal = action === 'check' && decision.type === 'refused'
   const store = isSplit || isRefusal || action !== 'check' ? state.presentStore(key) : undefined
   const refusedKeys = store?.refusedKeys
   if (store === undefined || refusedKeys === undefined) return

@@ -1,3 +1,4 @@
+import type { Action } from '../../../../cluster/message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { FaultAction } from '../../../../sim/engine/faults/fault.ts'
 import type { ClientAnswer } from '../../../../sim/engine/observer.ts'
@@ -52,7 +53,7 @@ export class FairCluster {
     world.scheduleAt(world.nowMs, () => send(0))
   }
 
-  ask(node: NodeId | undefined, key: string, cost = 1, action?: 'reset'): Answer {
+  ask(node: NodeId | undefined, key: string, cost = 1, action?: Action): Answer {
     const { world } = this
     const id = world.sendRequest(node as NodeId, { rule: 'api', key, cost }, { action })
     const find = () => world.answers.findLast((one) => one.id === id)?.answer

@@ -122,6 +122,18 @@ test('a reset ends the share of a key', () => {
   for (const [node] of [few, many]) expect(cluster.ask(node, key).remaining).toBe(99)
 })
 
+test('a debt that is paid before the next check gives a key no share', () => {
+  const { cluster, few, key } = fiveNodes([fixedWindow(20, 3_000, 'first-hit')])
+  cluster.cutOff(few)
+  cluster.run(6_000)
+  cluster.ask(few[0], key, 20)
+  cluster.ask(few[0], key, 2, 'penalise')
+  cluster.ask(few[0], key, 1, 'refund')
+  cluster.run(3_100)
+  cluster.load(key, 6, few)
+  expect(cluster.run(3_000).filter(({ answer }) => !answer.allowed)).toEqual([])
+})
+
 test('an idle key keeps its exact level through several owners that leave', () => {
   const { cluster, key } = fiveNodes([bucket(20, 20_000)])
   // The bucket stays nearly full for longer than counts are kept, so they would also fit an empty one.
