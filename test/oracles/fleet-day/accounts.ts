@@ -2,6 +2,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
+import { CutReports } from './cut-reports.ts'
 
 const QUOTA = 1_000
 /** Refills no token during a day's play. */
@@ -30,10 +31,11 @@ export class Accounts {
   readonly #fleet: Fleet
   readonly #overshoot: number
   readonly #used = new Map<string, number>()
-  /** The tokens of each key that killed pods may have lost. */
+  /** The tokens of each key that killed pods or a split may have lost. */
   readonly #lostMax = new Map<string, number>()
   /** Pods that decide without the counts of a key. */
   readonly #cutOffPods = new Set<NodeId>()
+  readonly #cutReports: CutReports
   #difference: Difference | undefined
   /** A difference that reports on their way can explain. */
   #unreported: Difference | undefined
@@ -42,6 +44,7 @@ export class Accounts {
   constructor(fleet: Fleet, overshoot: number) {
     this.#fleet = fleet
     this.#overshoot = overshoot
+    this.#cutReports = new CutReports(fleet.world)
     fleet.world.addObserver({
       onAnswer: ({ node, request: { rule, key, cost }, answer }) => {
         if (rule !== PLAN.name || answer.type !== 'answer') return
@@ -64,6 +67,20 @@ export class Accounts {
       const { hi } = (limiter.rule(PLAN.name) as RuleState).hash(key)
       const lost = placement.owner(hi) === pod ? 2 * this.#overshoot : part
       this.#lostMax.set(key, (this.#lostMax.get(key) ?? 0) + lost)
+    }
+  }
+
+  /** A split loses the reports that it has cut off, if their sender or their owner has ended since. */
+  beforeHeal(cutOff: ReadonlySet<NodeId>, splitMs: number): void {
+    const { world, ready } = this.#fleet
+    const state = world.host(ready[0] as NodeId).node.limiter.rule(PLAN.name) as RuleState
+    const reports = this.#cutReports.takeLost(cutOff, splitMs)
+    for (const key of KEYS) {
+      const { hi, lo } = state.hash(key)
+      const tokens = reports
+        .filter(({ rule, hashHi, hashLo }) => rule === PLAN.name && hashHi === hi && hashLo === lo)
+        .reduce((sum, { cost }) => sum + cost, 0)
+      this.#lostMax.set(key, (this.#lostMax.get(key) ?? 0) + Math.min(tokens, this.#overshoot))
     }
   }
 

@@ -216,6 +216,7 @@ class Day {
     this.#steps.push(`split off ${few.length} with ${platform.dns} DNS`)
     this.#pauseAccounts()
     platform.split(few)
+    const splitMs = world.nowMs
     if (this.#trials) this.#trials.minorityShare = fewShare
     world.runFor(this.#between(2_500, 7_000))
     for (const isCutOff of this.#shuffled([true, false])) {
@@ -228,6 +229,7 @@ class Day {
     world.runFor(10_000)
     for (const id of ready) this.#expectShare(id, platform.cutOff.has(id) ? fewShare : 1 - fewShare)
     this.#pauseAccounts()
+    this.#accounts.beforeHeal(platform.cutOff, splitMs)
     platform.heal()
     if (this.#trials) this.#trials.minorityShare = 0
     platform.dns = 'right'
