@@ -1,3 +1,4 @@
+import { isCalendar, lowestEstimate } from './calendar-dates.ts'
 import { burstOf, isBucket, isSameLimit, type Limit, rateOf } from './limit.ts'
 import type { History, Period, Reading, Use } from './usage-log.ts'
 
@@ -54,7 +55,9 @@ export function usesFor(
   const lateMs = Math.max(...slicesMs([limit, ...former, ...(isKnown ? [] : ofRule)]))
   const [firstRequestMs = nowMs] = periods.slice(since).flatMap((one) => one.firstRequestMs ?? [])
   const isOldestFirst = reading.isStrict && !former.every(isBucket)
-  return (isOldestFirst ? cancelOldest(uses, begin.fromMs.min) : uses).flatMap((use) => {
+  const isLowest = reading.memory === 1 && !reading.isLate
+  const known = isLowest ? withCalendarEstimate(limit, uses, ofRule, begin.fromMs.min) : uses
+  return (isOldestFirst ? cancelOldest(known, begin.fromMs.min) : known).flatMap((use) => {
     if (use.atMs.min >= begin.fromMs.min) return [use]
     if (isForgotten(use, former, reading, nowMs)) return []
     const { min, max } = use.atMs
@@ -67,6 +70,25 @@ export function usesFor(
       { ...use, tokens: { ...tokensElsewhere, min: tokensElsewhere.min + debt.min }, debt, atMs },
     ]
   })
+}
+
+/**
+ * A limit estimates a use before `untilMs` from a calendar if no other limit of that time remembers it long
+ * enough. That may also be a calendar of the rule, which goes on counting under a key's own limits.
+ */
+function withCalendarEstimate(
+  limit: Limit,
+  uses: readonly Use[],
+  ofRule: readonly Limit[],
+  untilMs: number,
+): readonly Use[] {
+  if (isCalendar(limit)) return uses
+  const remembers = (other: Limit) => !isCalendar(other) && memoryMs(other) >= refillMs(limit)
+  const calendarsOf = ({ limits }: Use) =>
+    limits.some(remembers) ? [] : [...limits, ...ofRule].filter(isCalendar)
+  const former = uses.filter(({ atMs }) => atMs.min < untilMs)
+  const later = uses.filter(({ atMs }) => atMs.min >= untilMs)
+  return [...lowestEstimate(former, refillMs(limit), calendarsOf), ...later]
 }
 
 /**

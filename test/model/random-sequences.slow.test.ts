@@ -59,6 +59,12 @@ test('a debt drains at the former rate until the first check under an override',
   expect(failures.join('\n\n')).toBe('')
 })
 
+test('a short window may miss what a daily calendar has counted in the minute before', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: oneKeySequence, sequences: 1 }
+  const { failures } = await playRandomSequences({ ...run, firstSeed: 704_691_860 })
+  expect(failures.join('\n\n')).toBe('')
+})
+
 /** Takes one token too few for a cost of 3. */
 class WrongClient extends MemoryClient {
   override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {
