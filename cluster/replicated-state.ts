@@ -63,13 +63,21 @@ export interface ReplicatedState {
   ): ReadonlyMap<NodeId, KeyExport>
   /**
    * From now on this node decides the keys that `isOurs` selects. The levels come from their
-   * previous owner.
+   * previous owner. Of the keys that `mayBecomeOurs` selects, it takes only the levels that are lower
+   * bounds, which are those of buckets under `on_partition: fair`.
    */
   importLevels(
     levels: readonly LevelsBlock[],
     isOurs: (hashHi: number) => boolean,
     nowMs: number,
+    mayBecomeOurs?: (hashHi: number) => boolean,
   ): void
+  /** The received entries that have such lower bounds, by the next owner of their key. */
+  levelsToPassOn(
+    block: LevelsBlock,
+    ownerOf: (hashHi: number) => NodeId | undefined,
+    nowMs: number,
+  ): ReadonlyMap<NodeId, LevelsBlock>
   /**
    * Merges received counts. With an `author`, entries of other nodes' actors are violations.
    * Without one, the message may contain entries of any node except this one. Counts above this

@@ -1,4 +1,5 @@
 import { type Counts, NO_COUNTS } from '../../crdt/counts.ts'
+import type { LevelsBlock } from '../../crdt/levels.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone, type OwnershipTransferMessage } from '../message.ts'
@@ -41,6 +42,8 @@ interface TransferOptions {
  *     1. L         stops deciding
  *     2. L → P     ownership transfer: counts and levels of P's new keys, then: L has left
  *     3. P         starts deciding them
+ *
+ * If P has left, too, it passes on the levels that the counts cannot replace.
  *
  * Why no key has two deciders while nodes only join and leave:
  *
@@ -144,13 +147,38 @@ export class OwnershipTransfer {
    * Imports the levels of a peer. Accepts only keys that change their owner: those that this node
    * has got by joining, or those that the leaving peer owns until its last message. Only that
    * message has `members`.
+   *
+   * If several nodes leave, their messages arrive in any order, and the ring may not show yet who gets a
+   * key. So levels that are lower bounds count for all other keys, too. The exception is a key that this node
+   * owns while the sender is on the ring: the sender only has an outdated level of it.
    */
   onTransfer(from: NodeId, { levels, members }: OwnershipTransferMessage, nowMs: number): void {
-    const owner =
-      this.#pendingPeers.get(from) === 'ownership-transfer' ? this.#membership.self.id : from
-    const isTransferred = (hashHi: number) => this.#membership.placement.owner(hashHi) === owner
-    this.#state.importLevels(levels, isTransferred, nowMs)
+    const { self, placement } = this.#membership
+    const owner = this.#pendingPeers.get(from) === 'ownership-transfer' ? self.id : from
+    const isTransferred = (hashHi: number) => placement.owner(hashHi) === owner
+    const mayBecomeOurs = (hashHi: number) =>
+      !placement.has(from) || placement.owner(hashHi) !== self.id
+    this.#state.importLevels(levels, isTransferred, nowMs, mayBecomeOurs)
+    if (self.state === 'left') this.#passOn(from, levels, nowMs)
     if (members.length > 0) this.#pendingPeers.delete(from)
+  }
+
+  /**
+   * Sends on the levels that have missed this node's own transfer. The sender is skipped, because its leave
+   * follows its levels. A level only moves on while it is sent to nodes that have left, so it comes to rest when
+   * their leaves are known.
+   */
+  #passOn(from: NodeId, levels: readonly LevelsBlock[], nowMs: number): void {
+    const membership = this.#membership
+    const nextOwner = (hashHi: number) =>
+      membership.placement.preferenceList(hashHi, 2).find((id) => id !== from)
+    const byOwner = new Map<NodeId, LevelsBlock[]>()
+    for (const block of levels) {
+      for (const [owner, part] of this.#state.levelsToPassOn(block, nextOwner, nowMs))
+        byOwner.set(owner, [...(byOwner.get(owner) ?? []), part])
+    }
+    for (const [owner, parts] of byOwner)
+      if (membership.isLinked(owner)) this.#outbox.send(owner, { ...EMPTY_TRANSFER, levels: parts })
   }
 
   /** Extends the deadline: this node could not receive a transfer during its stall. */

@@ -28,7 +28,12 @@ import {
 } from './sync/digest-comparison.ts'
 import { type FindDigests, scanRows } from './sync/digest-scan.ts'
 import { keysToTransfer } from './sync/keys-to-transfer.ts'
-import { applyLevels, type KeyExport, LevelsWriter } from './sync/levels-transfer.ts'
+import {
+  applyLevels,
+  fairLevelsByOwner,
+  type KeyExport,
+  LevelsWriter,
+} from './sync/levels-transfer.ts'
 import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
 import { CountsMerger, type OnCredit, type OnUse } from './sync/merge-counts.ts'
 import {
@@ -365,19 +370,26 @@ export class Limiter {
     )
   }
 
-  /**
-   * From now on this node decides the keys that `isOurs` selects. The levels come from their
-   * previous owner.
-   */
+  /** See `ReplicatedState.importLevels`. */
   importLevels(
     levels: readonly LevelsBlock[],
     isOurs: (hashHi: number) => boolean,
     nowMs: number,
+    mayBecomeOurs: (hashHi: number) => boolean = () => false,
   ): void {
     for (const block of levels) {
       const state = this.rule(block.rule)
-      if (state !== undefined) applyLevels(state, block, isOurs, nowMs)
+      if (state !== undefined) applyLevels(state, block, isOurs, mayBecomeOurs, nowMs)
     }
+  }
+
+  levelsToPassOn(
+    block: LevelsBlock,
+    ownerOf: (hashHi: number) => NodeId | undefined,
+    nowMs: number,
+  ): ReadonlyMap<NodeId, LevelsBlock> {
+    const state = this.rule(block.rule)
+    return state === undefined ? new Map() : fairLevelsByOwner(state, block, ownerOf, nowMs)
   }
 
   /**

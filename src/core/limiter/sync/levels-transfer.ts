@@ -1,10 +1,14 @@
 import type { Counts } from '../../../../crdt/counts.ts'
 import { LEVEL_FIELDS, type LevelsBlock } from '../../../../crdt/levels.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
+import { decideFromNowOn } from '../changes/limit-change.ts'
 import { isFairBucket, lowestLevel } from '../fair/fair-levels.ts'
+import type { KeyHash } from '../key-hash.ts'
 import { type Limit, policiesOf } from '../limit.ts'
+import { SELF } from '../store/actor-table.ts'
 import { countedWithCopies } from '../store/extra-charges.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
@@ -113,27 +117,108 @@ export class LevelsWriter {
 
 /**
  * Takes over the buckets of the keys that `isOurs` selects. Ignores levels of a limit that differs
- * from this node's, and levels of a key without a row, for which there was no room.
+ * from this node's. Of a key without a row, and of those that `mayBecomeOurs` selects, it takes only
+ * the buckets under `on_partition: fair`.
  */
 export function applyLevels(
   state: RuleState,
   block: LevelsBlock,
   isOurs: (hashHi: number) => boolean,
+  mayBecomeOurs: (hashHi: number) => boolean,
   nowMs: number,
 ): void {
   // The key may also have a history here, like at the sender.
   if (!beginsWith(block.meters, meterNumbers(state.store))) return
   const { entries, meters } = block
   const transitMs = state.hasAllotments ? TRANSIT_MS_MAX : 0
-  const size = 2 + (LEVEL_FIELDS * meters.length) / METER_FIELDS
+  const size = entrySize(block)
   for (let at = 0; at < entries.length; at += size) {
     const hi = entries[at] as number
-    if (!isOurs(hi)) continue
     const lo = entries[at + 1] as number
-    const store = state.claim({ hi, lo }, nowMs)
-    const isSame = store.limits.length * METER_FIELDS === meters.length
+    const store = isOurs(hi) ? state.claim({ hi, lo }, nowMs) : undefined
+    const isSame = store !== undefined && store.limits.length * METER_FIELDS === meters.length
     const row = isSame ? store.table.find(hi, lo) : NO_ROW
-    if (row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, transitMs, nowMs)
+    if (isSame && row !== NO_ROW) applyKeyLevels(store, row, entries, at + 2, transitMs, nowMs)
+    else if (hasFairLevel(state.store, entries, at + 2, nowMs) && (isSame || mayBecomeOurs(hi)))
+      raiseFairBuckets(state, { hi, lo }, block, at + 2, nowMs)
+  }
+}
+
+/**
+ * The entries that still have tokens in a bucket under `on_partition: fair`, by the next owner of their key.
+ * They stay unchanged: each level has its time, so further nodes on its way add no error.
+ */
+export function fairLevelsByOwner(
+  { store }: RuleState,
+  block: LevelsBlock,
+  ownerOf: (hashHi: number) => NodeId | undefined,
+  nowMs: number,
+): ReadonlyMap<NodeId, LevelsBlock> {
+  const blocks = new Map<NodeId, OpenBlock>()
+  if (!beginsWith(block.meters, meterNumbers(store))) return blocks
+  const { rule, meters, entries } = block
+  const size = entrySize(block)
+  for (let at = 0; at < entries.length; at += size) {
+    if (!hasFairLevel(store, entries, at + 2, nowMs)) continue
+    const owner = ownerOf(entries[at] as number)
+    if (owner === undefined) continue
+    const ofOwner = blocks.get(owner) ?? { rule, meters, entries: [] }
+    blocks.set(owner, ofOwner)
+    ofOwner.entries.push(...entries.slice(at, at + size))
+  }
+  return blocks
+}
+
+function entrySize({ meters }: LevelsBlock): number {
+  return 2 + (LEVEL_FIELDS * meters.length) / METER_FIELDS
+}
+
+/** What is left of a received level. 0 unless both nodes have the bucket under `on_partition: fair`. */
+function fairLevel(
+  store: KeyStore,
+  index: number,
+  received: readonly number[],
+  at: number,
+  nowMs: number,
+): number {
+  const level = received[at + LEVEL_FIELDS * index] as number
+  const timeMs = received[at + LEVEL_FIELDS * index + 2] as number
+  if (!isFairBucket(store, index) || timeMs === 0) return 0
+  const { drainPerMs } = store.limits[index] as Limit
+  return Math.max(0, level - drainPerMs * Math.max(0, nowMs - timeMs))
+}
+
+function hasFairLevel(
+  store: KeyStore,
+  received: readonly number[],
+  at: number,
+  nowMs: number,
+): boolean {
+  if (store.refusedKeys === undefined) return false
+  return store.limits.some((_, index) => fairLevel(store, index, received, at, nowMs) > 0)
+}
+
+/**
+ * Takes received levels as lower bounds, whether or not this node has the counts of the key yet. It may have
+ * decided the key already. So it ignores them if the key has other limits now, or has got tokens back: the levels
+ * may be older than that.
+ */
+function raiseFairBuckets(
+  state: RuleState,
+  key: KeyHash,
+  { entries, meters }: LevelsBlock,
+  at: number,
+  nowMs: number,
+): void {
+  if (!state.isDeciding(key) && state.tables?.storeOf(key) !== undefined) return
+  const store = state.claim(key, nowMs)
+  if (store.limits.length * METER_FIELDS !== meters.length) return
+  const row = store.ensureKeyIfRoom(key.hi, key.lo, SELF)
+  if (row === NO_ROW || store.rows(row).credits.length > 0) return
+  decideFromNowOn(store, row, nowMs)
+  for (let index = 0; index < store.limits.length; index++) {
+    const level = fairLevel(store, index, entries, at, nowMs)
+    if (level > 0) takeHigherLevel(store, row, index, level, nowMs)
   }
 }
 
