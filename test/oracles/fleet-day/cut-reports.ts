@@ -20,6 +20,8 @@ export class CutReports {
   readonly #world: Simulation
   /** By sender and id. */
   readonly #unreceived = new Map<string, SentReport>()
+  /** A report whose acknowledgement is lost is sent again, although it has arrived. */
+  readonly #received = new Set<string>()
 
   constructor(world: Simulation) {
     this.#world = world
@@ -28,13 +30,16 @@ export class CutReports {
         if (outbound.type !== 'send' || outbound.message.type !== 'overshoot-sync') return
         for (const report of outbound.message.reports) {
           const id = `${from} ${report.id}`
-          if (!this.#unreceived.has(id))
+          if (!this.#unreceived.has(id) && !this.#received.has(id))
             this.#unreceived.set(id, { from, to: outbound.to, sentMs: world.nowMs, report })
         }
       },
       onReceive: (_, from, message) => {
         if (message.type !== 'overshoot-sync') return
-        for (const { id } of message.reports) this.#unreceived.delete(`${from} ${id}`)
+        for (const { id } of message.reports) {
+          this.#unreceived.delete(`${from} ${id}`)
+          this.#received.add(`${from} ${id}`)
+        }
       },
     })
   }

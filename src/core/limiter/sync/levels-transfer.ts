@@ -149,24 +149,34 @@ export function applyLevels(
  * They stay unchanged: each level has its time, so further nodes on its way add no error.
  */
 export function fairLevelsByOwner(
-  { store }: RuleState,
+  state: RuleState,
   block: LevelsBlock,
   ownerOf: (hashHi: number) => NodeId | undefined,
   nowMs: number,
 ): ReadonlyMap<NodeId, LevelsBlock> {
+  const { store } = state
   const blocks = new Map<NodeId, OpenBlock>()
   if (!beginsWith(block.meters, meterNumbers(store))) return blocks
   const { rule, meters, entries } = block
   const size = entrySize(block)
   for (let at = 0; at < entries.length; at += size) {
-    if (!hasFairLevel(store, entries, at + 2, nowMs)) continue
-    const owner = ownerOf(entries[at] as number)
+    const key = { hi: entries[at] as number, lo: entries[at + 1] as number }
+    if (!hasFairLevel(store, entries, at + 2, nowMs) || hasGotTokensBack(state, key)) continue
+    const owner = ownerOf(key.hi)
     if (owner === undefined) continue
     const ofOwner = blocks.get(owner) ?? { rule, meters, entries: [] }
     blocks.set(owner, ofOwner)
     ofOwner.entries.push(...entries.slice(at, at + size))
   }
   return blocks
+}
+
+/** A level that comes late may be older than a refund or a reset of its key. */
+function hasGotTokensBack(state: RuleState, key: KeyHash): boolean {
+  return (state.tables?.stores ?? [state.store]).some((store) => {
+    const row = store.table.find(key.hi, key.lo)
+    return row !== NO_ROW && store.rows(row).credits.length > 0
+  })
 }
 
 function entrySize({ meters }: LevelsBlock): number {
@@ -200,8 +210,7 @@ function hasFairLevel(
 
 /**
  * Takes received levels as lower bounds, whether or not this node has the counts of the key yet. It may have
- * decided the key already. So it ignores them if the key has other limits now, or has got tokens back: the levels
- * may be older than that.
+ * decided the key already. So it ignores them if the key has other limits now, or has got tokens back.
  */
 function raiseFairBuckets(
   state: RuleState,
@@ -214,7 +223,7 @@ function raiseFairBuckets(
   const store = state.claim(key, nowMs)
   if (store.limits.length * METER_FIELDS !== meters.length) return
   const row = store.ensureKeyIfRoom(key.hi, key.lo, SELF)
-  if (row === NO_ROW || store.rows(row).credits.length > 0) return
+  if (row === NO_ROW || hasGotTokensBack(state, key)) return
   decideFromNowOn(store, row, nowMs)
   for (let index = 0; index < store.limits.length; index++) {
     const level = fairLevel(store, index, entries, at, nowMs)

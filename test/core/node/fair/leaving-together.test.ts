@@ -81,3 +81,20 @@ test('a level that arrives after a reset does not fill the bucket again', () => 
   cluster.run(900)
   expect(cluster.ask(at(2), KEY, 0).remaining).toBe(10)
 })
+
+test('a node that knows of a reset does not pass an earlier level on', () => {
+  const { cluster, at } = withFilledBucket(3)
+  const { world } = cluster
+  const limiterAt = (rank: number) => world.host(at(rank)).node.limiter
+  const exported = limiterAt(0).exportKeys(() => at(1), world.nowMs)
+  const receivers = () =>
+    (exported.get(at(1))?.levels ?? []).flat().flatMap((block) => [
+      ...limiterAt(1)
+        .levelsToPassOn(block, () => at(2), world.nowMs)
+        .keys(),
+    ])
+  expect(receivers()).toEqual([at(2)])
+  cluster.ask(at(0), KEY, 0, 'reset')
+  cluster.run(900)
+  expect(receivers()).toEqual([])
+})
