@@ -17,6 +17,7 @@ import {
   OVERLOAD_RELAPSE_MS,
   SHED_SHARE_MIN,
 } from '../resource-limits.ts'
+import { ConnectionBacklog } from './connection-backlog.ts'
 import { EarlyRetries } from './early-retries.ts'
 import { priorityOf } from './request-head.ts'
 import { RequestHead, Tenants } from './tenant-key.ts'
@@ -38,7 +39,7 @@ export type RequestShedding = Pick<Shedding, 'rejectsOrCharges' | 'tenants'>
 interface ShedServer {
   readonly server: Server
   readonly router: RequestListener
-  /** Replaces the router while requests are shed, and after a stall. */
+  /** Replaces the router while requests are shed or may be abandoned. */
   readonly sheddingHandler: RequestListener
 }
 
@@ -53,12 +54,15 @@ export class Shedding {
   readonly #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
   readonly #servers: ShedServer[] = []
   readonly #levels = new SheddingLevels()
+  readonly #backlog = new ConnectionBacklog()
   readonly #requestsMin: number
   /** Requests since the last tick. Counted only while `active`. */
   #requests = 0
   #queuedMs = Number.NEGATIVE_INFINITY
   #stalledMs = Number.NEGATIVE_INFINITY
   #isAfterStall = false
+  /** Whether new connections wait so long that their clients may give up. */
+  #hasBacklog = false
   /** Whether requests with a low priority are rejected, and perhaps others. */
   active = false
   /** Undefined without `tenantKey`. Each listener adds the time of what it answers. */
@@ -110,6 +114,7 @@ export class Shedding {
   addServer(server: Server, clientAddress: ClientAddressReader = peerAddress): void {
     const [router] = server.listeners('request') as RequestListener[]
     if (router === undefined) return
+    server.on('connection', () => this.#backlog.onAccepted())
     if (this.tenants !== undefined) {
       replaceHandler(server, router, this.#tenantHandler(router, this.tenants, clientAddress))
       return
@@ -124,17 +129,27 @@ export class Shedding {
   }
 
   get #replacesRouters(): boolean {
-    return this.active || this.#isAfterStall
+    return this.active || this.#isAfterStall || this.#hasBacklog
   }
 
   /**
-   * A client that gives up closes its connection, which the node notices one turn after the request. So after a
-   * stall, checks with a timeout wait for that turn. In an overload they do not, because its turns are long.
+   * A client that gives up closes its connection, which the node notices one turn after the request. So a check
+   * that may be abandoned waits for that turn. Otherwise it would take tokens, and a queue of such checks would
+   * get a customer refused who is within the limit.
    */
   #route(router: RequestListener, request: IncomingMessage, response: ServerResponse): void {
-    if (!this.#isAfterStall || !mayBeAbandoned(request)) router(request, response)
+    if (!this.#mayBeAbandoned(request)) router(request, response)
     else
       setImmediate(() => setImmediate(() => request.socket.writable && router(request, response)))
+  }
+
+  /**
+   * A refund or a penalty counts without its client. A client that names no timeout may close its side and still
+   * read. So a single stall is no reason to drop its check, but a long backlog is.
+   */
+  #mayBeAbandoned({ url, headers }: IncomingMessage): boolean {
+    if (url !== '/v1/check') return false
+    return this.#hasBacklog || (this.#isAfterStall && headers['weir-timeout-ms'] !== undefined)
   }
 
   /** Also runs while the node is in time, because shares depend on earlier requests. */
@@ -183,6 +198,7 @@ export class Shedding {
     if (this.active) this.#stalledMs = Number.NEGATIVE_INFINITY
     else if (lagMs > OVERLOAD_LAG_MS) this.#stalledMs = nowMs
     this.#isAfterStall = nowMs - this.#stalledMs < AFTER_STALL_MS
+    this.#hasBacklog = this.#backlog.durationMs > OVERLOAD_LAG_MS
     this.tenants?.usage.tick(nowMs)
     if (this.active) this.tenants?.usage.updateShares()
     if (this.#replacesRouters === wereReplaced) return
@@ -197,11 +213,6 @@ const peerAddress: ClientAddressReader = ({ socket }) => socket.remoteAddress
 
 function isExempt({ url }: IncomingMessage): boolean {
   return EXEMPT_PATHS.test(url ?? '')
-}
-
-/** A refund or penalty counts without its client. A client without a timeout may close its side and still read. */
-function mayBeAbandoned({ url, headers }: IncomingMessage): boolean {
-  return url === '/v1/check' && headers['weir-timeout-ms'] !== undefined
 }
 
 function rejectRequest(response: ServerResponse, priority: Priority): void {
