@@ -15,8 +15,10 @@ interface KeyAtLimit extends UsedUp {
   readonly sinceMs?: number
 }
 
-/** A key that has been refused again and again for this long has not recovered after a shorter pause. */
+/** A key that has been refused again and again for this long is a flood. */
 const FLOOD_MS = 10_000
+/** A flood has not recovered after a shorter pause, such as that of a client that backs off. */
+const FLOOD_PAUSE_MS = 30_000
 const GENERATION_KEYS_MAX = 32_768
 
 /**
@@ -67,7 +69,7 @@ export class HeardRefusals {
       limitsId: state.limitsId,
       limit,
       untilMs: isUsedUp ? askedMs + retryAfterMs : 0,
-      recoveryMs: recoveryMs + (isFlood ? FLOOD_MS : UNNOTICED_MS),
+      recoveryMs: recoveryMs + (isFlood ? FLOOD_PAUSE_MS : UNNOTICED_MS),
     })
   }
 

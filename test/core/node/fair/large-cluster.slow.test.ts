@@ -66,6 +66,17 @@ test('a flood at one node has the share from the start, because its checks tell 
   expect(cluster.admittedIn(10_000)).toBeLessThanOrEqual(40)
 })
 
+test('a long flood that has paused for 15 s has the share on a side where it would fit the limit', () => {
+  const cluster = new FairCluster(12, [bucket(10)], PER_NODE)
+  cluster.load('key', 24, cluster.nodes, 20_000)
+  cluster.run(35_000)
+  cluster.load('key', 24)
+  cluster.cutOff(cluster.nodes.slice(0, 4))
+  cluster.run(5_000)
+  // The small side gets 8 checks a second. Without the share, both sides together admit almost 15.
+  expect(cluster.admittedIn(20_000)).toBeLessThanOrEqual(220)
+})
+
 test.for([
   { fault: 'one silent pod', count: 1, isSplit: false },
   { fault: 'a lost zone', count: 8, isSplit: false },
