@@ -8,6 +8,7 @@ import type { Outbox } from '../outbox.ts'
 import {
   AWAITED_KEY_MS,
   FORWARD_ATTEMPTS_MAX,
+  FORWARD_TIMEOUT_MS_MIN,
   HOPS_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
   RETRY_MS_MIN,
@@ -143,6 +144,7 @@ export class RequestRouter {
         inRegion: undefined,
         expiresMs: validForMs === undefined ? undefined : nowMs - lateMs + validForMs,
         undoesOwnCheck: false,
+        mayBeDecided: lateMs > FORWARD_TIMEOUT_MS_MIN,
       }
       const check = validForMs === undefined ? received : delayedBy(received, lateMs)
       if (isForHolder) this.#decideLocally(check, nowMs)

@@ -53,7 +53,7 @@ export function decideKey(
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
   if (state.isFair)
-    recordDecision(node.heardRefusals.gossip, state, key, action, decision, share.limit, nowMs)
+    recordDecision(node.heardRefusals.gossip, state, key, check, decision, share.limit, nowMs)
   overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
   return decision
 }

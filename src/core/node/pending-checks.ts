@@ -68,6 +68,7 @@ export function toInFlightCheck(
     inRegion,
     expiresMs: undefined,
     undoesOwnCheck: action === 'undo' && receipt !== undefined,
+    mayBeDecided: false,
   }
 }
 

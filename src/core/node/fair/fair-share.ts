@@ -1,8 +1,8 @@
-import type { Action } from '../../../../cluster/message.ts'
 import type {
   PartitionShare,
   PartitionLimit as SideLimit,
 } from '../../../../cluster/partition/partition-policy.ts'
+import type { InFlightCheck } from '../../../../cluster/routing/in-flight-check.ts'
 import { type PartitionLimit, UNPARTITIONED } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { isWithinLimits, raiseEstimates } from '../../limiter/fair/fair-levels.ts'
@@ -54,15 +54,15 @@ export function recordDecision(
   gossip: RefusalGossip,
   state: RuleState,
   key: KeyHash,
-  action: Action,
+  { action, mayBeDecided }: Pick<InFlightCheck, 'action' | 'mayBeDecided'>,
   decision: Decision,
   ofSide: SideLimit,
   nowMs: number,
 ): void {
   const isSplit = ofSide.type === 'fair'
-  // An adjustment is answered with a refusal if the key owes tokens, such as those of a check that counts twice
-  // until its undo. The key has not run into its limit then.
-  const isRefusal = action === 'check' && decision.type === 'refused'
+  // Only a refusal that reaches a customer counts. A check that two nodes decide counts twice until its undo, so
+  // the late decision or the undo can be a refusal. If the sender does use a late one, its next checks say so.
+  const isRefusal = action === 'check' && decision.type === 'refused' && !mayBeDecided
   const store = isSplit || isRefusal || action !== 'check' ? state.presentStore(key) : undefined
   const refusedKeys = store?.refusedKeys
   if (store === undefined || refusedKeys === undefined) return
