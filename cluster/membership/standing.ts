@@ -106,7 +106,8 @@ function firstLinkDueMs({ unlinkedSinceMs }: Readonly<Member>): number {
 function isSilentJoiner(member: Readonly<Member>, circumstances: Circumstances): boolean {
   const { isLarge, isLinked, wasAbsent } = circumstances
   // A member that was cut off before this node started has never been in its ring either. But it may
-  // have decided checks behind the split, so it keeps its share when its link opens.
-  const wasCutOffEarlier = member.isHearsay && wasAbsent
+  // have decided checks behind the split, so it keeps its share when its link opens. Evidence of its end
+  // ends its absence, but does not make it a joiner.
+  const wasCutOffEarlier = member.isHearsay && (wasAbsent || member.evidence.length > 0)
   return isLarge && isLinked && !member.wasInRing && !wasCutOffEarlier
 }

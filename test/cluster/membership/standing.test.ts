@@ -79,6 +79,19 @@ test.each([
   )
 })
 
+test('a member that was cut off earlier stays ended while its link is open', () => {
+  const table = linkedTable(peersOf(9))
+  table.setOwnState('joining', NOW_MS)
+  const id = 'cut off' as NodeId
+  const vote = { part: 0.1, isOutvoted: false }
+  const absence = { id, forMs: 5_000, deadForMs: 0, evidence: [], vote }
+  table.mergeAbsence(memberRecord(id, 'dead'), absence, NOW_MS)
+  table.onLinkUp(id, NOW_MS)
+  table.addEvidence(id, 'unlisted', NOW_MS)
+  expect(table.standing(id)).toBe('ended')
+  expect(() => table.checkInvariants(NOW_MS)).not.toThrow()
+})
+
 test('a silent joiner gets a share as soon as the cluster is small', () => {
   const table = linkedTable(peersOf(7))
   const joiner = 'joiner' as NodeId
