@@ -485,13 +485,13 @@ export class Node {
       return this.#buildAnswer(pending, decision, inRegionBy(decidedByNode, pending), nowMs)
 
     const check = this.#withActualOwner(pending, completed)
-    this.#learnFromDecision(check, decision, nowMs)
-    if (forwarded.lease !== undefined && decidedByNode === check.owner)
-      this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
-
     const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, check.owner)
     const share = isOwnDecision(forwarded) ? forwarded.share : undefined
-    return this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+    const answer = this.#buildAnswer(check, decision, decidedBy, nowMs, share)
+    this.#learnFromDecision(check, decision, answer.weight, nowMs)
+    if (forwarded.lease !== undefined && decidedByNode === check.owner)
+      this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
+    return answer
   }
 
   /** Corrects the owner that this node assumed when the check arrived. */
@@ -505,7 +505,7 @@ export class Node {
   }
 
   /** Keeps what a decision says about the next checks of its key. */
-  #learnFromDecision(check: CountedCheck, decision: Decision, nowMs: number): void {
+  #learnFromDecision(check: CountedCheck, decision: Decision, weight: number, nowMs: number): void {
     const { action, state, key, modifiers, askedMs } = check
     if (action !== 'check') {
       this.#remoteDecisions.onAdjusted(check, decision, nowMs)
@@ -513,7 +513,7 @@ export class Node {
       // A refusal is not cached: a check with another priority or waiting time may be allowed.
       this.modifiers.repeatLastSlot(key, nowMs)
     } else if (!this.allotments.isForRegion(state, check)) {
-      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs)
+      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs, weight < 1)
     }
   }
 

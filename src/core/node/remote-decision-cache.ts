@@ -80,12 +80,19 @@ export class RemoteDecisionCache {
    * not from `nowMs`: the decision was made in between, so counting from `nowMs` would make the
    * refusal last too long.
    */
-  onReply(check: RemoteCheck, decision: Decision, askedMs: number, nowMs: number): void {
+  onReply(
+    check: RemoteCheck,
+    decision: Decision,
+    askedMs: number,
+    nowMs: number,
+    isShare: boolean,
+  ): void {
     const { state, key, cost } = check
     if (decision.type !== 'refused' && !state.isFair) return
     if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
     const percent = this.#modifiers.percentOf(state)
-    if (state.isFair && percent === 100) this.heard.onReply(state, key, cost, decision, askedMs)
+    if (state.isFair && percent === 100)
+      this.heard.onReply(state, key, cost, decision, askedMs, isShare)
     if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
     if (isOnlyAllotted(decision, cost)) return
     const { limit, remaining, retryAfterMs, resetMs } = decision

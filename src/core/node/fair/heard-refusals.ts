@@ -1,6 +1,6 @@
 import type { GossipMessage } from '../../../../cluster/message.ts'
 import type { OvershootSyncMessage } from '../../../../cluster/overshoot/overshoot-message.ts'
-import type { Decision } from '../../limiter/decision.ts'
+import type { Decision, Refused } from '../../limiter/decision.ts'
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
 import { USED_UP_MS_MIN, type UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
@@ -51,16 +51,23 @@ export class HeardRefusals {
       this.#add(id, { limitsId, limit, untilMs: sentMs + forMs, recoveryMs: 0 })
   }
 
-  /** Another node has decided a check from `askedMs`. */
-  onReply(state: RuleState, key: KeyHash, cost: number, decision: Decision, askedMs: number): void {
+  /** Another node has decided a check from `askedMs`, with a share of the limits if `isShare`. */
+  onReply(
+    state: RuleState,
+    key: KeyHash,
+    cost: number,
+    decision: Decision,
+    askedMs: number,
+    isShare: boolean,
+  ): void {
     if (decision.type === 'allowed') {
       if (cost > 0) this.#onTokensLeft(keyId(key), askedMs)
       return
     }
-    const { reason, retryAfterMs, limit } = decision
+    const { reason, limit } = decision
     const recoveryMs = recoveryMsOf(state.store.limits, decision, askedMs)
     if (recoveryMs === undefined) return
-    const isUsedUp = reason === 'over_limit' && cost <= 1 && retryAfterMs >= USED_UP_MS_MIN
+    const waitMs = nextTokenMs(state, cost, decision, isShare)
     const known = this.#get(keyId(key))
     const sinceMs = (known && askedMs < known.recoveryMs ? known.sinceMs : undefined) ?? askedMs
     const isFlood = reason === 'over_limit' && askedMs - sinceMs >= FLOOD_MS
@@ -68,7 +75,7 @@ export class HeardRefusals {
       sinceMs,
       limitsId: state.limitsId,
       limit,
-      untilMs: isUsedUp ? askedMs + retryAfterMs : 0,
+      untilMs: waitMs >= USED_UP_MS_MIN ? askedMs + waitMs : 0,
       recoveryMs: recoveryMs + (isFlood ? FLOOD_PAUSE_MS : UNNOTICED_MS),
     })
   }
@@ -118,6 +125,23 @@ export class HeardRefusals {
   #get(id: number): KeyAtLimit | undefined {
     return this.#recent.get(id) ?? this.#older.get(id)
   }
+}
+
+/** The time for which a refusal shows that the key has no token at all. 0 if it may have one. */
+function nextTokenMs(
+  { rule }: RuleState,
+  cost: number,
+  refusal: Refused,
+  isShare: boolean,
+): number {
+  const { reason, limit, remaining, retryAfterMs, resetMs } = refusal
+  if (reason !== 'over_limit') return 0
+  if (cost <= 1) return retryAfterMs
+  // Under a share, `remaining` can be 0 although the key has tokens.
+  if (remaining > 0 || isShare) return 0
+  // These windows free no token before their end. `retryAfterMs` may be the longer wait of another limit.
+  const type = rule.limits[limit]?.algorithm?.type
+  return type === 'fixed-window' || type === 'calendar-window' ? Math.min(resetMs, retryAfterMs) : 0
 }
 
 function refillAfterFirstTokenMs({ drainPerMs, capacityUnits, tokenUnits }: Limit): number {

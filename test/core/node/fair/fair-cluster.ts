@@ -40,6 +40,13 @@ export class FairCluster {
         return `${name} ${number}`
   }
 
+  withoutCopy(key: string): NodeId[] {
+    const { world } = this
+    const { replicaSets } = world.host(world.ownerOf('api', key)).node.replica
+    const replicas = replicaSets.replicas(world.keyHash('api', key).hi)
+    return world.liveNodes.filter((id) => !replicas.includes(id))
+  }
+
   /** Sends checks at even intervals from now on, to these nodes in turn. */
   load(key: string | (() => string), perSecond: number, nodes = this.nodes, forMs = DAY_MS): void {
     const { world } = this

@@ -4,16 +4,10 @@ import { bucket, DAY_MS, FairCluster, fixedWindow, PER_NODE } from './fair-clust
 
 const PLAN = [bucket(100), fixedWindow(100, 30 * DAY_MS)]
 
-function withoutCopy({ world }: FairCluster, key: string): NodeId[] {
-  const { replicaSets } = world.host(world.ownerOf('api', key)).node.replica
-  const replicas = replicaSets.replicas(world.keyHash('api', key).hi)
-  return world.liveNodes.filter((id) => !replicas.includes(id))
-}
-
 test('a used-up month stays used up on a side that knows it only from the near keys', () => {
   const cluster = new FairCluster(12, PLAN, PER_NODE)
   const owner = cluster.world.ownerOf('api', 'key')
-  const few = withoutCopy(cluster, 'key').slice(0, 4)
+  const few = cluster.withoutCopy('key').slice(0, 4)
   cluster.ask(owner, 'key', 100)
   cluster.run(5_000)
   cluster.cutOff(few)
@@ -29,7 +23,7 @@ test('a used-up month stays used up at a node that has only seen a refusal', () 
   // Replies carry only the counts of the present owner.
   cluster.inject({ type: 'leave', node: owner, drainMs: 100 })
   cluster.run(5_000)
-  const few = withoutCopy(cluster, 'key').slice(0, 4)
+  const few = cluster.withoutCopy('key').slice(0, 4)
   expect(cluster.ask(few[0], 'key').allowed).toBe(false)
   cluster.cutOff(few)
   cluster.run(3_000)
@@ -42,7 +36,7 @@ test.for(['nearly used up', 'reset'])(
   (state) => {
     const cluster = new FairCluster(12, PLAN, PER_NODE)
     const owner = cluster.world.ownerOf('api', 'key')
-    const few = withoutCopy(cluster, 'key').slice(0, 4)
+    const few = cluster.withoutCopy('key').slice(0, 4)
     cluster.ask(owner, 'key', state === 'reset' ? 100 : 90)
     cluster.run(5_000)
     if (state === 'reset') cluster.ask(owner, 'key', 0, 'reset')
@@ -56,7 +50,7 @@ test.for(['nearly used up', 'reset'])(
 
 test('a flood at one node has the share from the start, because its checks tell the next owner', () => {
   const cluster = new FairCluster(12, [bucket(100, 60_000)], PER_NODE)
-  const few = withoutCopy(cluster, 'key').slice(0, 4)
+  const few = cluster.withoutCopy('key').slice(0, 4)
   cluster.load('key', 20, few.slice(0, 1), 10_000)
   cluster.run(11_000)
   cluster.cutOff(few)
