@@ -279,7 +279,7 @@ export class Node {
 
     // An adjustment may give tokens back, which ends a cached refusal.
     if (action !== 'check' && owner !== this.#self.id)
-      this.#remoteDecisions.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+      this.#remoteDecisions.onAdjustment(check, nowMs)
 
     // An undo follows its check to a fallback.
     const fallback = action === 'undo' ? receipt?.fallback : undefined

@@ -125,9 +125,16 @@ export class RemoteDecisionCache {
     this.heard.remove(keyId({ hi: hashHi, lo: hashLo }))
   }
 
+  /** Any adjustment outdates the times of a cached refusal. But taking tokens leaves a key at its limit. */
+  onAdjustment({ action, state, key }: RemoteCheck, nowMs: number): void {
+    this.#refusals.delete(state.rule.name, key.hi, key.lo, nowMs)
+    if (action !== 'penalise' && action !== 'drain') this.heard.remove(keyId(key))
+  }
+
   /** The owner has answered an adjustment. A key that owes tokens loses its leases. */
-  onAdjusted({ state, key }: RemoteCheck, { type }: Decision, nowMs: number): void {
-    this.removeRefusal(state.rule.name, key.hi, key.lo, nowMs)
+  onAdjusted(check: RemoteCheck, { type }: Decision, nowMs: number): void {
+    const { state, key } = check
+    this.onAdjustment(check, nowMs)
     if (type === 'refused') this.#leases.remove(state.rule.name, key.hi, key.lo)
   }
 

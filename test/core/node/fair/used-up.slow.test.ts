@@ -49,3 +49,15 @@ test('a month is not taken for used up because a share of it has no token left',
   expect(cluster.ask(node, 'key', 5)).toMatchObject({ reason: 'over_limit', remaining: 0 })
   expect(isAllowedInSplit(10_000)).toBe(true)
 })
+
+test.for([
+  { action: 'penalise', isAllowed: false },
+  { action: 'drain', isAllowed: false },
+  { action: 'refund', isAllowed: true },
+  { action: 'reset', isAllowed: true },
+] as const)('after $action, a used-up month has tokens: $isAllowed', ({ action, isAllowed }) => {
+  const { cluster, node, isAllowedInSplit } = afterUsing(100, [MONTH])
+  expect(cluster.ask(node, 'key').allowed).toBe(false)
+  cluster.ask(node, 'key', 1, action)
+  expect(isAllowedInSplit()).toBe(isAllowed)
+})
