@@ -9,3 +9,5 @@ rules:
   # Five tries, then one every twelve seconds.
   - name: login
     limits: [{ rate: 5/m, burst: 5 }]
+    # The sides of a split divide the tries.
+    on_partition: share
