@@ -46,8 +46,7 @@ export class CheckPool implements RequestPool, StreamOpener {
   post(request: PendingRequest): void {
     if (this.#stream?.needsSuccessor) this.#renew(this.#stream)
     if (this.#stream?.post(request)) return
-    if (this.#stream?.hasExpired) this.#reopen()
-    this.#httpPool.post(request)
+    this.#postWithoutStream(request)
     if (!this.isOpening) this.#replaceStream()
   }
 
@@ -73,7 +72,15 @@ export class CheckPool implements RequestPool, StreamOpener {
     this.#successor = undefined
   }
 
-  /** Waiting for a new offer would let a burst after a pause open dozens of connections. */
+  #postWithoutStream(request: PendingRequest): void {
+    if (this.#stream?.hasExpired) this.#reopen()
+    this.#httpPool.post(request)
+  }
+
+  /**
+   * Waiting for a new offer would open dozens of connections. Requests cost a node several times as much as
+   * checks on a stream, so one short stall would leave a busy node overloaded for good.
+   */
   #reopen(): void {
     this.#successor?.destroy()
     this.#successor = undefined
@@ -85,7 +92,7 @@ export class CheckPool implements RequestPool, StreamOpener {
     const stream: StreamConnection = new StreamConnection(this.#connector, {
       onHandshakeEnd: () =>
         this.#httpPool.handOver((request) => !!request.fitsStream && stream.post(request)),
-      sendElsewhere: (request) => this.#httpPool.post(request),
+      sendElsewhere: (request) => this.#postWithoutStream(request),
     })
     return stream
   }

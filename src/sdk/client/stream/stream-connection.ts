@@ -49,7 +49,7 @@ export class StreamConnection {
   state: 'opening' | 'open' | 'refused' | 'ending' = 'opening'
   /** Whether its lifetime ends soon. */
   needsSuccessor = false
-  /** Whether it has carried checks, and has then ended without a fault because of a pause. */
+  /** Whether it has carried checks, and has then ended because it was idle, old or silent. */
   hasExpired = false
   readonly #connector: Connector
   readonly #lifetime: Lifetime
@@ -103,7 +103,6 @@ export class StreamConnection {
       // The server may close an idle connection before it reads the check.
       const isIdle = nowMs - this.#usedMs >= this.#reusableMs
       if (isIdle || !this.#connector.allows(this.#lifetime, nowMs)) {
-        this.hasExpired = this.#lastId > 0 && (isIdle || nowMs >= this.#lifetime.endMs)
         this.#end()
         return false
       }
@@ -131,8 +130,7 @@ export class StreamConnection {
 
   /**
    * A connection can be dead although neither end has closed it. But a check that was sent a moment ago
-   * does not show that: it has waited in the backlog, or another node has answered it. Ending the stream
-   * would send all checks of a busy node over HTTP, which costs that node several times as much.
+   * does not show that: it has waited in the backlog, or another node has answered it.
    */
   #mayBeDead({ streamId = 0, timeoutMs }: PendingRequest): boolean {
     const unheardMs = performance.now() - this.#unheardSinceMs
@@ -261,6 +259,7 @@ export class StreamConnection {
   }
 
   #end(): void {
+    if (this.state === 'open') this.hasExpired = this.#lastId > 0
     this.state = 'ending'
     this.#handOverUnsent()
     this.#closeIfDone()

@@ -248,6 +248,24 @@ test.each(['grows old', 'is cut'])(
   },
 )
 
+test('a stream that goes silent under load gives way to a new stream, not to requests', async () => {
+  usePatientTimers()
+  const relay = await Relay.start((await startServers()).url)
+  const url = relay.url.replace('127.0.0.1', '[::ffff:127.0.0.1]')
+  const client = openClient(url, { deadlineMs: 1_000 })
+  await openStreams(client, relay)
+  relay.forgetConnections()
+  // These fill the stream, so the later ones wait in the client until it ends.
+  const lost = checkMany(client, 256)
+  await new Promise((resume) => setTimeout(resume, 800))
+  const waiting = checkMany(client, 100)
+  await lost
+  const answers = await Promise.all([waiting, checkMany(client, 100)])
+  expect(answers.flat().filter(({ failure }) => failure)).toEqual([])
+  expect(relay.count('GET /v1/stream')).toBe(1)
+  expect(relay.count('POST /v1/check')).toBeLessThan(50)
+})
+
 test('rare checks do not each open a stream', async () => {
   usePatientTimers()
   const { client, relay } = await start()
