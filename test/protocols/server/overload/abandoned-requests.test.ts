@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ConnectionBacklog } from '../../../../src/protocols/server/overload/connection-backlog.ts'
 import { Shedding } from '../../../../src/protocols/server/overload/shedding.ts'
 import { listenLocally } from '../../../support/http/test-servers.ts'
 
@@ -72,4 +73,13 @@ test('closed refunds in such a backlog still run', async () => {
 
 test('closed checks in a short backlog still run', async () => {
   expect(await requestsThatRun('/v1/check', 40, 5)).toBe(40)
+})
+
+test('a single connection in a long turn is no backlog', () => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => clock.mockRestore())
+  const backlog = new ConnectionBacklog()
+  backlog.onAccepted()
+  clock.mockReturnValue(300)
+  expect(backlog.durationMs).toBe(0)
 })
