@@ -186,6 +186,8 @@ interface KnownPeer {
   /** The addresses as received, to detect changes. */
   readonly receivedAddresses: readonly string[]
   readonly addresses: readonly PeerAddress[]
+  /** The same as multiaddrs without an id. A seed compares each of its addresses with those of all peers. */
+  readonly ips: readonly string[]
 }
 
 interface AdapterDependencies {
@@ -400,10 +402,9 @@ class Libp2pAdapter implements Libp2pTransport {
     const receivedAddresses = addresses.slice(0, MEMBER_ADDRESSES_MAX)
     // Members are reported repeatedly. This must not restart the delays for a dead member.
     if (known?.receivedAddresses.join() === receivedAddresses.join()) return
-    this.#knownPeers.set(peer, {
-      receivedAddresses,
-      addresses: parsePeerAddresses(peer, receivedAddresses, this.#onFault),
-    })
+    const parsed = parsePeerAddresses(peer, receivedAddresses, this.#onFault)
+    const ips = parsed.map((address) => formatPeerAddress({ ...address, peer: undefined }))
+    this.#knownPeers.set(peer, { receivedAddresses, addresses: parsed, ips })
     if (known === undefined) {
       this.#overlay.onChange()
       this.#redialLoop.add(
@@ -508,10 +509,8 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   #peersAt(ip: string): NodeId[] {
-    const isAt = (address: PeerAddress) => formatPeerAddress({ ...address, peer: undefined }) === ip
-    return [...this.#knownPeers].flatMap(([peer, { addresses }]) =>
-      addresses.some(isAt) ? peer : [],
-    )
+    const known = this.#knownPeers
+    return [...known.keys()].filter((peer) => known.get(peer)?.ips.includes(ip))
   }
 
   #onLinkUp(peer: NodeId, version: number): void {

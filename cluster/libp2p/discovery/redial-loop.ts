@@ -78,6 +78,12 @@ export class RedialLoop {
     return this.#targets.has(key)
   }
 
+  /** Whether the target is one of many that fail, and waits for its turn. */
+  isRationed(key: string): boolean {
+    const target = this.#targets.get(key)
+    return target !== undefined && this.#sharingMs(target) > 0
+  }
+
   /** The target was lost or may have another address: try again, starting with short delays. */
   retry(key: string, afterMs: number): void {
     const target = this.#targets.get(key)

@@ -171,6 +171,8 @@ export class Seeds {
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
       const outcome = ownIps.has(ip) ? 'self' : await this.#dial(seed, ip, signal)
+      // A split has ended. The redial loop opens the other links, with pauses for checks.
+      if (outcome === 'returned' && canFindMore) return 'poll'
       if (outcome === 'failed') silent.push(ip)
       if (outcome === 'refused') refused.push(ip)
     }
@@ -213,23 +215,29 @@ export class Seeds {
     return dialler.resolveService(seed.name, expected)
   }
 
+  /** `returned`: one of many lost members has answered again. */
   async #dial(
     { address, ips, peersByIp, ownIps }: Seed,
     ip: string,
     signal: AbortSignal,
-  ): Promise<DialOutcome['type']> {
+  ): Promise<DialOutcome['type'] | 'returned'> {
     const { dialler, dialKind, isConnected, isLinked, peersAt, onFault } = this.#dependencies
     const known = peersByIp.get(ip)
     if (known !== undefined && isConnected(known)) return 'connected'
-    const linked = peersAt(ip).find(isLinked)
+    const members = peersAt(ip)
+    const linked = members.find(isLinked)
     if (linked !== undefined) {
       peersByIp.set(ip, linked)
       return 'connected'
     }
     const peer = namedPeer(address)
+    const lost = members.filter((id) => this.#dependencies.redialLoop.isRationed(id))
     const startMs = performance.now()
     const outcome = await dialler.dial(ip, peer, signal, dialKind(ips.length))
-    if (outcome.type === 'connected') peersByIp.set(ip, outcome.peer)
+    if (outcome.type === 'connected') {
+      peersByIp.set(ip, outcome.peer)
+      return lost.includes(outcome.peer) ? 'returned' : 'connected'
+    }
     if (outcome.type !== 'self') return outcome.type
     if (await this.#dependencies.isAnsweredByOther(startMs)) {
       onFault({ type: 'duplicate-identity', address: ip })
