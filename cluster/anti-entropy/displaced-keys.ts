@@ -30,6 +30,8 @@ export class DisplacedKeys {
 
   tick(nowMs: number): void {
     const { membership } = this.#dependencies
+    // The hand-over sends all counts anyway.
+    if (membership.self.state === 'left') return
     const { ring, gossipIntervalMs } = membership
     if (ring.beforeReturns !== undefined) this.#relinkedMs = nowMs + RELINKING_MS
     if (nowMs >= this.#relinkedMs) ring.beforeLosses = undefined
