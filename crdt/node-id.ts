@@ -85,7 +85,8 @@ export function startOfIncarnation(incarnation: number): number {
 
 /** Where an id is in a sorted list, or where it belongs. */
 export function sortedIndexOf(sorted: readonly NodeId[], id: NodeId): number {
-  let [low, high] = [0, sorted.length]
+  let low = 0
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((sorted[middle] as NodeId) < id) low = middle + 1

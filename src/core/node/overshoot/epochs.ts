@@ -44,7 +44,8 @@ export class Epochs {
 
   /** Returns the members that have left the ring. Other rules end all earlier permissions. */
   begin(ring: Placement, rules: number, others: number, nowMs: number): readonly NodeId[] {
-    const left = this.#ring.members.filter((id) => !ring.has(id))
+    const members = new Set(ring.members)
+    const left = this.#ring.members.filter((id) => !members.has(id))
     const last = this.#epochs.at(-1)
     if (last !== undefined) {
       last.endMs = nowMs

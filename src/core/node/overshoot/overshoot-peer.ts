@@ -72,6 +72,10 @@ export class OvershootPeer {
     return this.#received?.epoch ?? 0
   }
 
+  get terms(): number | undefined {
+    return this.#received?.terms
+  }
+
   get hasLeft(): boolean {
     return this.#received?.stage === 'left'
   }
@@ -106,7 +110,7 @@ export class OvershootPeer {
     this.#hasJustReported = message.reports.length > 0
   }
 
-  /** Call it after each message, and when an epoch begins: the peer may have seen that change first. */
+  /** Call it after each message, and when an epoch begins with the terms that the peer has already. */
   renewPermission(own: OwnState, epochs: Epochs): void {
     const last = this.#received
     if (!last || this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
@@ -154,8 +158,9 @@ export class OvershootPeer {
   }
 
   #noteOwnList(): void {
-    const [sent, terms] = [this.#sent, this.#received?.terms]
-    this.#hasOwnList ||= sent?.extent === 'all' && sent.receiverEpoch > 0 && sent.terms === terms
+    const sent = this.#sent
+    this.#hasOwnList ||=
+      sent?.extent === 'all' && sent.receiverEpoch > 0 && sent.terms === this.terms
   }
 
   /** What the own list says about a key has changed. */

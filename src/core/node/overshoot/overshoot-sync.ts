@@ -72,7 +72,7 @@ export class OvershootSync {
 
   /** Whether all admissions are acknowledged, except by peers that can no longer do that. */
   get isReported(): boolean {
-    return this.#awaitedAdmissions().length === 0
+    return !this.#awaitsAny(() => true)
   }
 
   peer(id: NodeId): OvershootPeer | undefined {
@@ -171,7 +171,7 @@ export class OvershootSync {
     }
     this.epochs.tick(nowMs)
     const { epoch } = this.#own
-    this.#isSettled ||= this.#awaitedAdmissions().every((admission) => admission.epoch === epoch)
+    this.#isSettled ||= !this.#awaitsAny((admission) => admission.epoch !== epoch)
     if (!this.#isAgreed && this.#areAllSettled(nowMs)) {
       this.#isAgreed = true
       this.#lister.nearKeys.dropFormerKeys()
@@ -185,7 +185,7 @@ export class OvershootSync {
     const replica = this.#replica
     const { placement, self } = replica.membership
     if (this.rules === undefined || !placement.has(self.id) || replica.awaitsHandOver) return false
-    const holdsOwnKey = this.#awaitedAdmissions().some(({ key }) => ownsKey(replica, key.hi))
+    const holdsOwnKey = this.#awaitsAny(({ key }) => ownsKey(replica, key.hi))
     return !holdsOwnKey && replica.canDecide(nowMs)
   }
 
@@ -295,7 +295,8 @@ export class OvershootSync {
     const { epochs } = this
     if (!epochs.isPresent(this.#replica.membership.placement, this.rules ?? 0))
       this.#beginEpoch(nowMs)
-    const [stage, { extent }] = [this.#stage, this.#lister]
+    const stage = this.#stage
+    const { extent } = this.#lister
     if (stage !== this.#own.stage || extent !== this.#own.extent)
       this.#own = { ...this.#own, stage, extent }
   }
@@ -310,7 +311,7 @@ export class OvershootSync {
     for (const id of left) this.#peers.get(id)?.onLeftRing(epochs.present)
     for (const peer of this.#peers.values()) {
       this.#takeBackUnsent(peer)
-      peer.renewPermission(this.#own, epochs)
+      if (peer.terms === this.#own.terms) peer.renewPermission(this.#own, epochs)
     }
     // Only a new member or this node's own leave takes keys from it.
     const hasNewMembers = membership.placement.members.length > membersBefore - left.length
@@ -331,15 +332,16 @@ export class OvershootSync {
 
   #takeBackUnsent(peer: OvershootPeer): void {
     this.#isRoutingDue = true
+    if (peer.outgoing.size === 0) return
     for (const admission of peer.outgoing.takeUnsent()) this.#unrouted.push(admission)
   }
 
-  #awaitedAdmissions(): readonly HeldAdmission[] {
+  /** Whether such an admission waits for an owner, or for a peer that can still acknowledge it. */
+  #awaitsAny(matches: (admission: HeldAdmission) => boolean): boolean {
     const { membership } = this.#replica
-    const atPeers = [...this.#peers].flatMap(([id, { outgoing }]) =>
-      membership.isLinked(id) && membership.record(id)?.state !== 'dead' ? outgoing.admissions : [],
-    )
-    return this.#unrouted.concat(atPeers)
+    const isAwaitedAt = (id: NodeId) =>
+      this.#peers.get(id)?.outgoing.some(matches) && membership.record(id)?.state !== 'dead'
+    return this.#unrouted.some(matches) || membership.linkedPeers().some(isAwaitedAt)
   }
 
   /** The exchange with the newest process of a member. Undefined if the member cannot get messages. */

@@ -47,6 +47,11 @@ export class ReportSender {
     return [...this.#sent.map(({ admission }) => admission), ...this.#unsent]
   }
 
+  /** Like `admissions.some`, without a copy. */
+  some(matches: (admission: HeldAdmission) => boolean): boolean {
+    return this.#unsent.some(matches) || this.#sent.some(({ admission }) => matches(admission))
+  }
+
   add(admission: HeldAdmission): void {
     this.#unsent.push(admission)
   }
