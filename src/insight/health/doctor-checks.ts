@@ -271,16 +271,19 @@ function checkRingViews({ view, members }: NodeStatus): ReturnType<DoctorCheck> 
   return warn(`these members have a different ring: ${namesOf(differing)}`, fix)
 }
 
-function checkClocks({ members, clockErrorMs = 0 }: NodeStatus): ReturnType<DoctorCheck> {
+function checkClocks({ members, clockErrorMs = 0, lagMs }: NodeStatus): ReturnType<DoctorCheck> {
+  // A late node reads frames late, so the clocks of their senders seem to be behind.
+  const behindMsMax = CLOCK_OFFSET_MS_WARN + (lagMs > LAG_MS_WARN ? lagMs : 0)
+  const deviates = (offsetMs: number) => offsetMs > CLOCK_OFFSET_MS_WARN || -offsetMs > behindMsMax
   const deviating = otherMembers(members).filter(
-    ({ linked, clockOffsetMs }) => linked && Math.abs(clockOffsetMs ?? 0) > CLOCK_OFFSET_MS_WARN,
+    ({ linked, clockOffsetMs }) => linked && deviates(clockOffsetMs ?? 0),
   )
   if (-clockErrorMs > CLOCK_OFFSET_MS_WARN) {
     const detail = `the time of this node is ${-clockErrorMs} ms ahead of its wall clock`
     return warn(detail, 'restart the node; otherwise it corrects 20 ms per second')
   }
   if (deviating.length === 0)
-    return pass(`the clocks of all peers are within ${CLOCK_OFFSET_MS_WARN} ms`)
+    return pass(`the clocks of all peers are within ${Math.round(behindMsMax)} ms`)
   const offsets = deviating.map(
     ({ name, clockOffsetMs }) => `${name} ${signedText(clockOffsetMs ?? 0)} ms`,
   )

@@ -170,6 +170,8 @@ const PROBLEMS: [
     { keys: { rule: 'demo', rows: 800, rowsMax: 1_000 } },
   ],
   ['event-loop', 'warn', 'lag: 151 ms', { lagMs: 151 }],
+  // The lag explains this offset, so the clocks are no second problem.
+  ['event-loop', 'warn', 'lag: 400 ms', { ...peer({ clockOffsetMs: -313 }), lagMs: 400 }],
   [
     'settings',
     'warn',
