@@ -71,6 +71,22 @@ test('an answer that is cut off is asked for again, with the whole chart', async
   expect(asked.slice(0, 2)).toEqual(['299', '299'])
 })
 
+test('a hundred nodes do not push the other cards far down', async ({ skip }) => {
+  const page = await (await browserOfTest(skip)).newPage()
+  await page.route('**/overview*', async (route) => {
+    const overview = await (await route.fetch()).json()
+    const [self] = overview.members
+    for (let pod = 1; pod < 100; pod++)
+      overview.members.push({ ...self, id: `id-${pod}`, name: `pod-${pod}`, self: false })
+    await route.fulfill({ json: overview })
+  })
+  await page.goto(cluster.named('n1').admin)
+  await expect.poll(() => page.locator('#members tr').count()).toBe(100)
+  const card = await page.getByRole('region', { name: 'Nodes', exact: true }).boundingBox()
+  expect(card?.height).toBeLessThan(600)
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
 test('a change for all keys is made only after a question, and can be undone', async ({ skip }) => {
   const browser = await browserOfTest(skip)
   const { url, admin } = cluster.named('n1')
