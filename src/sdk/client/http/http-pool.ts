@@ -22,7 +22,8 @@ const FIRST_CONNECTIONS = 3
 export interface StreamOpener {
   /** The node offers a stream while checks wait. */
   onOffer(): void
-  readonly isOpening: boolean
+  /** When a stream has begun to open. Undefined if none is opening. */
+  readonly openingSinceMs: number | undefined
   /** Whether that stream replaces one that has worked, so that checks can rely on it. */
   readonly isReopening: boolean
 }
@@ -201,7 +202,10 @@ export class HttpPool implements RequestPool, ConnectionListener {
     if (!isWaitShort || !first(this.#waiting)?.fitsStream) return false
     const unanswered = this.#unanswered.size
     const answered = this.#busy.size - unanswered
-    if (this.streams?.isOpening) return this.#opening.size + this.#busy.size >= FIRST_CONNECTIONS
+    // A stream that takes longer than a connection may have lost its first packets.
+    const streamDueMs = (this.streams?.openingSinceMs ?? Number.NEGATIVE_INFINITY) + this.#connectMs
+    if (performance.now() < streamDueMs)
+      return this.#opening.size + this.#busy.size >= FIRST_CONNECTIONS
     return this.#opening.size + unanswered >= FIRST_CONNECTIONS + answered
   }
 }

@@ -31,8 +31,8 @@ export class CheckPool implements RequestPool, StreamOpener {
     httpPool.streams = this
   }
 
-  get isOpening(): boolean {
-    return this.#stream?.state === 'opening'
+  get openingSinceMs(): number | undefined {
+    return this.#stream?.state === 'opening' ? this.#stream.createdMs : undefined
   }
 
   get isReopening(): boolean {
@@ -47,7 +47,7 @@ export class CheckPool implements RequestPool, StreamOpener {
     if (this.#stream?.needsSuccessor) this.#renew(this.#stream)
     if (this.#stream?.post(request)) return
     this.#postWithoutStream(request)
-    if (!this.isOpening) this.#replaceStream()
+    if (this.#stream?.state !== 'opening') this.#replaceStream()
   }
 
   cancel(request: PendingRequest): void {

@@ -51,6 +51,7 @@ export class StreamConnection {
   needsSuccessor = false
   /** Whether it has carried checks, and has then ended because it was idle, old or silent. */
   hasExpired = false
+  readonly createdMs = performance.now()
   readonly #connector: Connector
   readonly #lifetime: Lifetime
   readonly #socket: Socket
@@ -78,7 +79,7 @@ export class StreamConnection {
   constructor(connector: Connector, listener: StreamListener) {
     this.#listener = listener
     this.#connector = connector
-    this.#lifetime = connector.beginLifetime(performance.now())
+    this.#lifetime = connector.beginLifetime(this.createdMs)
     this.#socket = connector.open((bytes) => this.#onData(bytes))
     this.#openTimer = setTimeout(
       () => this.#fail(new Error('the stream did not open')),

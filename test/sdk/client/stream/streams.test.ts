@@ -266,6 +266,24 @@ test('a stream that goes silent under load gives way to a new stream, not to req
   expect(relay.count('POST /v1/check')).toBeLessThan(50)
 })
 
+test('a stream that does not open keeps checks on three connections for only one deadline', async () => {
+  usePatientTimers()
+  const { client, relay, data } = await start({ deadlineMs: 1_000 })
+  const [router] = data.server.listeners('request') as RequestListener[]
+  data.server.removeAllListeners('request').on('request', (request, response) => {
+    if (request.method === 'GET') onTestFinished(() => void response.destroy())
+    else router?.(request, response)
+  })
+  vi.advanceTimersByTime(16_000)
+  await checkMany(client, 20)
+  await turnsUntil(() => relay.count('GET /v1/stream') === 1)
+  vi.advanceTimersByTime(1_000)
+  const onConnection = vi.fn()
+  data.server.on('connection', onConnection)
+  await checkMany(client, 50)
+  expect(onConnection.mock.calls.length).toBeGreaterThan(3)
+})
+
 test('rare checks do not each open a stream', async () => {
   usePatientTimers()
   const { client, relay } = await start()
