@@ -51,7 +51,7 @@ export class HeardRefusals {
       this.#add(id, { limitsId, limit, untilMs: sentMs + forMs, recoveryMs: 0 })
   }
 
-  /** Another node has decided a check from `askedMs`, with a share of the limits if `isShare`. */
+  /** Another node has decided a check from `askedMs`. `isShare`: whether this node's side has only a share. */
   onReply(
     state: RuleState,
     key: KeyHash,
