@@ -110,6 +110,24 @@ export class SlicedCounters {
     return this.#words[base + 1 + positionOf(this.slicing, slice)] as number
   }
 
+  /** The first slice from `from` on in which the ring has a count. Infinite if there is none. */
+  nextCounted(ring: number, from: number): number {
+    const { slices } = this.slicing
+    const newest = this.newest(ring, from)
+    const oldest = Math.max(0, from, newest - slices + 1)
+    if (oldest > newest) return Number.POSITIVE_INFINITY
+    // Slice numbers are too large for V8's small integers, so the loop counts steps.
+    const steps = (newest - oldest) | 0
+    const words = this.#words
+    const start = this.#base(ring) + 1
+    let position = positionOf(this.slicing, oldest) | 0
+    for (let step = 0; step <= steps; step++) {
+      if (words[start + position] !== 0) return oldest + step
+      if (++position === slices) position = 0
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
   /** The sum of the rings' counts for `slice`. */
   sum(rings: readonly number[], slice: number): number {
     if (slice < 0) return 0

@@ -1,5 +1,7 @@
 import { utf8Length } from '../../crdt/utf8.ts'
 
+const PRINTABLE_ASCII = /^[ -~]*$/
+
 /** Thrown at the first invalid field. `decodeMessage` catches it; it never leaves the codec. */
 export class MalformedFrameError extends Error {}
 
@@ -137,7 +139,10 @@ function asString(field: unknown, bytesMax: number): string {
   if (typeof field !== 'string' || field.length === 0) throw new MalformedFrameError()
   if (field.length > bytesMax) throw new MalformedFrameError()
   // A UTF-16 code unit takes at most three bytes in UTF-8.
-  if (field.length * 3 > bytesMax && utf8Length(field) > bytesMax) throw new MalformedFrameError()
+  // Each frame of counts has dozens of ids, and a pattern reads them faster than a loop.
+  const fits =
+    field.length * 3 <= bytesMax || (field.length <= bytesMax && PRINTABLE_ASCII.test(field))
+  if (!fits && utf8Length(field) > bytesMax) throw new MalformedFrameError()
   return field
 }
 

@@ -80,6 +80,10 @@ function expectEqualToModel(
   for (const [ring, model] of models.entries()) {
     const counts = nearbySlices.map((slice) => counters.count(ring, slice))
     expect(counts).toEqual(nearbySlices.map((slice) => model.count(slice)))
+    const counted = nearbySlices.filter((slice) => model.count(slice) > 0)
+    expect(nearbySlices.map((from) => counters.nextCounted(ring, from))).toEqual(
+      nearbySlices.map((from) => Math.min(...counted.filter((slice) => slice >= from))),
+    )
     const live = nearbySlices.map((oldest) => counters.isLive(ring, oldest))
     expect(live).toEqual(nearbySlices.map((oldest) => model.isLive(oldest)))
     if (model.newest !== undefined) expect(counters.newest(ring, start)).toBe(model.newest)

@@ -153,9 +153,9 @@ export class CountsWriter {
     const current = sliceAt(counters.slicing, this.#nowMs)
     const base = oldestLive(counters.slicing, current)
     const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / store.limits.length) - 2
-    let first = Math.max(base, oldestChanged(counters.slicing, sinceMs), current - slicesMax + 1)
-    while (first <= current && counters.count(row, first) === 0) first += 1
-    let last = current
+    const from = Math.max(base, oldestChanged(counters.slicing, sinceMs), current - slicesMax + 1)
+    const first = counters.nextCounted(row, from)
+    let last = Math.min(current, counters.newest(row, current))
     while (last > first && counters.count(row, last) === 0) last -= 1
     const hasAny = first <= last
     const { dates } = store

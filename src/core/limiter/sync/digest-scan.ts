@@ -55,9 +55,10 @@ function addToDigest(
 ): void {
   if (limits[limit]?.sliceMs !== sliceMs) return
   const rings = counters[limit] as SlicedCounters
-  const [hi, lo] = [table.hi(row), table.lo(row)]
+  const hi = table.hi(row)
+  const lo = table.lo(row)
   const newest = rings.newest(row, to)
-  const oldest = Math.max(from, newest - rings.slicing.slices + 1)
+  const oldest = rings.nextCounted(row, Math.max(from, newest - rings.slicing.slices + 1))
   let sum = 0
   for (let slice = Math.min(to, newest); slice >= oldest; slice--) {
     const count = rings.count(row, slice)
