@@ -25,6 +25,8 @@ export class Epochs {
   #first = 1
   #ring = new Placement([])
   #rules: number | undefined
+  /** The last epoch that has begun with a new member. */
+  lastJoin = 0
 
   get present(): number {
     return this.#first + this.#epochs.length - 1
@@ -32,10 +34,6 @@ export class Epochs {
 
   get terms(): number {
     return this.#epochs.at(-1)?.terms ?? 0
-  }
-
-  get members(): number {
-    return this.#ring.members.length
   }
 
   isPresent({ view }: Placement, rules: number): boolean {
@@ -56,6 +54,7 @@ export class Epochs {
     const endMs = Number.POSITIVE_INFINITY
     this.#epochs.push({ terms, endMs, othersMax: 0, ringBeforeLeave: undefined })
     for (const epoch of this.#epochs) epoch.othersMax = Math.max(epoch.othersMax, others)
+    if (members.size > this.#ring.members.length - left.length) this.lastJoin = this.present
     this.#ring = ring
     this.#rules = rules
     return left
@@ -75,14 +74,21 @@ export class Epochs {
     return at >= 0 && this.#epochs.findLastIndex((one) => one.terms === terms) >= at
   }
 
-  /** Whether no owner of the key has left since that epoch. False if the epoch is forgotten. */
-  keptOwnerSince(epoch: number, hashHi: number): boolean {
-    if (epoch < this.#first) return false
-    for (let at = epoch - this.#first; at < this.#epochs.length - 1; at++) {
+  /**
+   * Whether no owner of the key has left since that epoch, or `formerOwner` was the first that did. False
+   * if the epoch is forgotten.
+   */
+  keptOwnerSince(epoch: number, hashHi: number, formerOwner?: NodeId): boolean {
+    return epoch >= this.#first && this.formerOwnerSince(epoch, hashHi) === formerOwner
+  }
+
+  /** The first owner of the key that has left since that epoch. */
+  formerOwnerSince(epoch: number, hashHi: number): NodeId | undefined {
+    for (let at = Math.max(0, epoch - this.#first); at < this.#epochs.length - 1; at++) {
       const owner = this.#epochs[at]?.ringBeforeLeave?.owner(hashHi)
-      if (owner !== undefined && !this.#ring.has(owner)) return false
+      if (owner !== undefined && !this.#ring.has(owner)) return owner
     }
-    return true
+    return undefined
   }
 
   othersMaxSince(epoch: number): number {

@@ -12,6 +12,7 @@ import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { HeardRefusals } from '../fair/heard-refusals.ts'
 import { otherNodes } from './caps.ts'
 import { Epochs } from './epochs.ts'
+import { FormerLists } from './former-lists.ts'
 import { HeldTokens } from './held-tokens.ts'
 import type { KeyLister } from './key-lister.ts'
 import { NO_RUMOURS } from './near-rumours.ts'
@@ -33,6 +34,7 @@ const MESSAGES_PER_CARRIER_MAX = 32
 export class OvershootSync {
   readonly epochs = new Epochs()
   readonly held = new HeldTokens()
+  readonly formerLists = new FormerLists()
   readonly #replica: Replica
   readonly #heardRefusals: HeardRefusals
   readonly #owner: OvershootOwner
@@ -105,13 +107,11 @@ export class OvershootSync {
     this.#heardRefusals.onList(message, sentMs)
     peer.renewPermission(this.#own, this.epochs)
     peer.outgoing.complete(message, (admission, isBooked) => {
-      if (isBooked) this.held.release(admission)
+      if (isBooked) this.#release(admission)
       else this.#unrouted.push(admission)
     })
-    if (peer.hasLeft) {
-      this.#takeBackUnsent(peer)
-      this.#hurriedPeers.add(from)
-    }
+    if (peer.hasLeft) this.#takeBackUnsent(peer)
+    if (peer.hasLeft || this.#own.stage === 'left') this.#hurriedPeers.add(from)
     for (const id of message.nearKeys) if (peer.listings.get(id) === 'near') this.#reportSoon(id)
     for (const { id, ageMs } of message.rumours ?? NO_RUMOURS)
       if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reportSoon(id)
@@ -166,10 +166,12 @@ export class OvershootSync {
     const { membership } = this.#replica
     for (const [id, peer] of this.#peers) {
       if (membership.record(id) === undefined) this.#forget(id, peer)
+      else if (this.#own.stage === 'left' && peer.outgoing.hasNews) this.#hurriedPeers.add(id)
       else if (peer.awaitsFirstList(this.#own, nowMs) && membership.placement.has(id))
         this.#hurriedPeers.add(id)
     }
     this.epochs.tick(nowMs)
+    this.formerLists.tick(nowMs)
     const { epoch } = this.#own
     this.#isSettled ||= !this.#awaitsAny((admission) => admission.epoch !== epoch)
     if (!this.#isAgreed && this.#areAllSettled(nowMs)) {
@@ -204,7 +206,6 @@ export class OvershootSync {
   addMessages(others: readonly OutboundMessage[], nowMs: number): readonly OutboundMessage[] {
     if (this.#isUnused) return others
     this.followChanges(nowMs)
-    const { stage } = this.#own
     this.#route(nowMs)
     this.#passOnHistories(nowMs)
     const messages: OutboundMessage[] = []
@@ -220,8 +221,7 @@ export class OvershootSync {
       }
       messages.push(outbound)
     }
-    const hurried = stage === 'left' ? this.#peers.keys() : this.#hurriedPeers
-    for (const id of hurried) this.#write(id, messages, nowMs)
+    for (const id of this.#hurriedPeers) this.#write(id, messages, nowMs)
     if (this.#hurriedPeers.size > 0) this.#hurriedPeers.clear()
     return messages.length > others.length ? messages : others
   }
@@ -272,6 +272,7 @@ export class OvershootSync {
       const mustWait =
         placement.owner(hi) === self.id ? !this.#owner.decides(hi, nowMs) : peer?.hasLeft
       const isKnown = this.#owner.knowsLimits(rule) && !peerMetadata.lacksCounter(owner, rule)
+      if (peer !== undefined && self.state === 'left') this.#hurriedPeers.add(owner)
       if (mustWait) this.#unrouted.push(admission)
       else if (peer === undefined) this.#bookHere(admission, nowMs)
       else if (isKnown) peer.outgoing.add(admission)
@@ -283,7 +284,12 @@ export class OvershootSync {
   #bookHere(admission: HeldAdmission, nowMs: number): void {
     const rule = this.#owner.knowsLimits(admission.rule) ? admission.rule : admission.ruleWithLimits
     this.#owner.book({ ...admission, rule }, nowMs)
+    this.#release(admission)
+  }
+
+  #release(admission: HeldAdmission): void {
     this.held.release(admission)
+    this.formerLists.onAcknowledged(keyId(admission.key), this.epochs.present)
   }
 
   get #isUnused(): boolean {
@@ -303,19 +309,27 @@ export class OvershootSync {
 
   #beginEpoch(nowMs: number): void {
     const [{ epochs }, { membership }] = [this, this.#replica]
-    const membersBefore = epochs.members
     const left = epochs.begin(membership.placement, this.rules ?? 0, otherNodes(membership), nowMs)
     this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present }
     this.#isSettled = this.#isAgreed = false
     if (left.length > 0) this.#lister.isScanDue = true
-    for (const id of left) this.#peers.get(id)?.onLeftRing(epochs.present)
+    for (const id of left) this.#onLeftRing(id, nowMs)
     for (const peer of this.#peers.values()) {
       this.#takeBackUnsent(peer)
       if (peer.terms === this.#own.terms) peer.renewPermission(this.#own, epochs)
     }
     // Only a new member or this node's own leave takes keys from it.
-    const hasNewMembers = membership.placement.members.length > membersBefore - left.length
-    this.#areHistoriesDue ||= hasNewMembers || left.includes(membership.self.id)
+    this.#areHistoriesDue ||=
+      epochs.lastJoin === epochs.present || left.includes(membership.self.id)
+  }
+
+  #onLeftRing(id: NodeId, nowMs: number): void {
+    const peer = this.#peers.get(id)
+    const { mode, self } = this.#replica.membership
+    const isListUsable = peer?.hasLeft && peer.tellsLevels && peer.extent !== 'none'
+    if (isListUsable && mode.isLarge && self.state === 'active')
+      this.formerLists.add(id, peer, this.epochs.present, nowMs)
+    peer?.onLeftRing(this.epochs.present)
   }
 
   /** Throws unless the held tokens are those of the unrouted and the unacknowledged admissions. */
@@ -361,7 +375,7 @@ export class OvershootSync {
   /** The process has ended. It may have booked the reports that it has got, so they are not repeated. */
   #forget(id: NodeId, peer: OvershootPeer): void {
     this.#takeBackUnsent(peer)
-    for (const admission of peer.outgoing.admissions) this.held.release(admission)
+    for (const admission of peer.outgoing.admissions) this.#release(admission)
     this.#peers.delete(id)
   }
 }

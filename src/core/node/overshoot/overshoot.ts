@@ -139,7 +139,7 @@ export class Overshoot {
     const peer = sync.peer(owner)
     if (peer?.extent === 'overflow') return 'overflow'
     if (peer === undefined || peer.extent === 'none') return 'change'
-    const cap = capOf(check, peer, sync.epochs, membership)
+    const cap = capOf(check, peer, sync.epochs, membership) ?? this.#capByFormerOwner(check, peer)
     if (cap === undefined || !replica.canDecide(nowMs, key.hi)) return 'change'
     if (source === 'list' && !peer.tellsLevels) return 'headers'
 
@@ -153,6 +153,19 @@ export class Overshoot {
     const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
     const isNear = decision.remaining < 0 || (hasAllCounts && isNearQuotaOfTier(state, key, nowMs))
     return isNear ? 'near_limit' : decision
+  }
+
+  /** See `FormerLists`. `peer` is the present owner, whose levels may still lack counts. */
+  #capByFormerOwner(check: Candidate, peer: OvershootPeer): number | undefined {
+    const { epochs, formerLists } = this.sync
+    const id = keyId(check.key)
+    const formerOwner = epochs.formerOwnerSince(peer.listEpoch, check.key.hi)
+    const permission = formerOwner && formerLists.permission(formerOwner, id)
+    if (!permission || peer.listings.has(id)) return undefined
+    // A joiner may have owned the key in between.
+    if (permission.listEpoch < epochs.lastJoin) return undefined
+    if (this.lister.rumours.isListedAfter(id, permission.heardMs)) return undefined
+    return capOf(check, permission, epochs, this.#dependencies.replica.membership, formerOwner)
   }
 
   /** The key's level by its source, with the tokens that this node holds and those of the check. */
