@@ -6,6 +6,7 @@ import type { Heartbeats } from './gossip/heartbeats.ts'
 import type { HandOver } from './hand-over/hand-over.ts'
 import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import type { KeyFetch } from './hand-over/key-fetch.ts'
+import { handsOverAll } from './hand-over/peers-of-leaver.ts'
 import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import type { ClockOffsets } from './membership/clock-offsets.ts'
 import { isAccusation, isRingState } from './membership/member-record.ts'
@@ -26,6 +27,7 @@ import type {
   ReplyMessage,
   SettingsMessage,
 } from './message.ts'
+import { UNSOLICITED_ROUND } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { AllotmentHandler } from './regions/allotment-messages.ts'
@@ -264,6 +266,9 @@ export class MessageHandler {
   }
 
   #onRepair(from: NodeId, repair: RepairMessage, nowMs: number): void {
+    const isHandOver =
+      repair.round === UNSOLICITED_ROUND && this.#membership.record(from)?.state === 'left'
+    if (isHandOver && handsOverAll(this.#membership)) return
     const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
     const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
     if (result.dropped !== undefined) this.#handOverReceiver.onCountsDropped(from)

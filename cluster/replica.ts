@@ -41,7 +41,7 @@ import {
 } from './resource-limits.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
-import { type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
+import { type Deadline, type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
 import { KeyQueues } from './routing/key-queues.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
@@ -290,6 +290,14 @@ export class Replica {
     return this.membership.mode.isLarge && this.#ownershipTransfer.awaitsTransfers
   }
 
+  /**
+   * Whether all messages that have arrived must come before the next tick. Held checks may wait for any of
+   * them, and a hand-over is wasted on peers that have left, too.
+   */
+  get needsAllMessages(): boolean {
+    return this.membership.self.state !== 'active' || this.#ownershipTransfer.isPending
+  }
+
   /** Whether this node may lack counts of keys that it has got from a node that leaves. */
   get awaitsHandOver(): boolean {
     return this.#handOverReceiver.awaitsCounts
@@ -320,6 +328,11 @@ export class Replica {
    */
   latePeers(owner: NodeId, deadlineMs: number, nowMs: number): readonly NodeId[] {
     return this.#forwarder.latePeers(owner, deadlineMs - nowMs, nowMs)
+  }
+
+  /** See `Forwarder.defaultDeadline`. */
+  defaultDeadline(nowMs: number): Deadline | undefined {
+    return this.#forwarder.defaultDeadline(nowMs)
   }
 
   /** The node that decides the key for this region; see `RouteSelector.selectInRegion`. */

@@ -44,6 +44,8 @@ export const CONNECTED_NODES_MAX = 3
  * peers are up to date sooner, but receive more frames.
  */
 export const MEMBERSHIP_SYNCS_PER_INTERVAL = 2
+/** Busy nodes handle the same leaves up to this much later than others. */
+export const LEAVES_SPREAD_MS = 3_000
 /** Members listed in one frame; the rest follow in the next frames. */
 export const FRAME_MEMBERS_MAX = 24
 /** Actors listed in one frame. */
@@ -320,7 +322,7 @@ export const HAND_OVER_SETTLE_MS = 50
 export const HAND_OVER_SETTLE_MS_MAX = 200
 /** Time between the turns of nodes that leave together, and between the first and the last. */
 export const HAND_OVER_TURN_MS = 250
-export const HAND_OVER_TURNS_MS_MAX = 4_000
+export const HAND_OVER_TURNS_MS_MAX = 7_000
 /** How long a new owner waits for the counts of a key. The node that has asked it waits a little longer. */
 export const AWAITED_KEY_MS = 120
 /** How long a node that has left waits until its counts are handed over. */
@@ -353,6 +355,8 @@ export const COMPACTION_ROWS_PER_TICK = 1_024
 export const COMPARISONS_PER_INTERVAL = 3
 /** It limits the work in each second, so it does not depend on the gossip interval. */
 export const COMPARISON_INTERVAL_MS = 500
+/** A late node waits this long between two scans for digests, each of which then serves more peers. */
+export const LATE_SCAN_REST_MS = 2_000
 /** Time between two anti-entropy rounds, each with the next replica. */
 export const ANTI_ENTROPY_INTERVAL_MS = 5_000
 /**

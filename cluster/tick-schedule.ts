@@ -174,11 +174,10 @@ export class TickSchedule {
   }
 
   #sleepMsMax(nowMs: number): number {
-    const { self, mode, gossipIntervalMs } = this.#dependencies.membership
+    const { membership, handOver } = this.#dependencies
+    const { self, mode, gossipIntervalMs } = membership
     if (self.state !== 'active')
-      return this.#dependencies.handOver.idleMs(nowMs) > REST_TICK_MS
-        ? REST_TICK_MS
-        : WAITING_TICK_MS
+      return Math.min(REST_TICK_MS, Math.max(WAITING_TICK_MS, Math.ceil(handOver.idleMs(nowMs))))
     if (this.isBusy(nowMs)) return IDLE_TICK_MS
     return mode.isLarge ? largeRestTickMs(gossipIntervalMs) : REST_TICK_MS
   }

@@ -18,9 +18,11 @@ import {
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
   FRAME_DIGESTS_MAX,
+  HAND_OVER_MS_MAX,
   JOIN_PROGRESS_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
   LARGE_RESYNC_INTERVAL_MS,
+  LATE_SCAN_REST_MS,
   REPAIR_JOBS_MAX,
   STEP_ROWS_MAX,
 } from '../resource-limits.ts'
@@ -202,6 +204,7 @@ export class AntiEntropy {
       nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
     if (needsAll) this.#resyncedMs = nowMs
     const chosen = this.#isSparing && !needsAll ? this.#chooseFew(peers) : peers
+    this.#digestScan.endRest()
     for (const peer of chosen) this.startSync(peer, nowMs)
     return chosen
   }
@@ -288,7 +291,8 @@ export class AntiEntropy {
     this.#continueRepair(nowMs)
     this.#resendDigests(nowMs)
     if (this.#peersToSyncAgain.size > 0) this.#syncAgain(nowMs)
-    for (const comparison of this.#digestScan.tick(nowMs)) this.#onScanned(comparison, nowMs)
+    for (const comparison of this.#digestScan.tick(nowMs, this.#scanRestMs(nowMs)))
+      this.#onScanned(comparison, nowMs)
     this.#showProgress(nowMs)
     if (this.#replicaSets.takeRingChanged(nowMs) || this.#mustCompareAll)
       this.#compareAll(replicas())
@@ -302,6 +306,14 @@ export class AntiEntropy {
     // A peer that still has to answer gets the same digests again, but no further ones.
     if (peer !== undefined && this.isSynced(peer))
       this.#compareWith(peer, nowMs - this.#sealedAfterMs, nowMs)
+  }
+
+  /** Only a change of the ring causes many comparisons. Those of a joiner cannot wait. */
+  #scanRestMs(nowMs: number): number {
+    const membership = this.#membership
+    const hasJoiner = membership.self.state === 'joining' || membership.joiningPeers().length > 0
+    const isAfterChange = nowMs - membership.ringChangedMs < CALM_ANTI_ENTROPY_INTERVAL_MS
+    return this.#isLate(nowMs) && isAfterChange && !hasJoiner ? LATE_SCAN_REST_MS : 0
   }
 
   /** A joiner gives up after `JOIN_TIMEOUT_MS` without a frame, but a scan sends none until its end. */
@@ -321,8 +333,10 @@ export class AntiEntropy {
   #skipsRound(nowMs: number): boolean {
     if (this.#handsOver(this.#membership.self.id)) return true
     const sinceMs = nowMs - CALM_ANTI_ENTROPY_INTERVAL_MS
-    const isCalm = !this.#replicaSets.needsBroadcasts && this.#membership.ringChangedMs < sinceMs
-    return isCalm && this.#lastRoundMs > sinceMs
+    const { ringChangedMs } = this.#membership
+    // Until all hand-overs have ended, a round would only repeat what they send.
+    const mayWait = ringChangedMs < sinceMs || nowMs - ringChangedMs < HAND_OVER_MS_MAX
+    return mayWait && !this.#replicaSets.needsBroadcasts && this.#lastRoundMs > sinceMs
   }
 
   #syncAgain(nowMs: number): void {

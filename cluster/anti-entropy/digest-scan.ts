@@ -41,6 +41,8 @@ export class DigestScan {
   readonly #budget: WorkBudget
   #pending: PendingComparison[] = []
   #pass: ScanPass | undefined
+  #passEndMs = Number.NEGATIVE_INFINITY
+  #isResting = false
 
   constructor(self: NodeId, state: ReplicatedState, replicaSets: ReplicaSets, budget: WorkBudget) {
     this.#budget = budget
@@ -93,12 +95,21 @@ export class DigestScan {
     }
   }
 
-  get isActive(): boolean {
-    return this.#pass !== undefined || this.#pending.length > 0
+  endRest(): void {
+    this.#passEndMs = Number.NEGATIVE_INFINITY
+    this.#isResting = false
   }
 
-  /** Continues the current pass. Returns the comparisons when it is complete. */
-  tick(nowMs: number): readonly DigestComparison[] {
+  get isActive(): boolean {
+    return this.#pass !== undefined || (this.#pending.length > 0 && !this.#isResting)
+  }
+
+  /**
+   * Continues the current pass. Returns the comparisons when it is complete. `restMs`: for how long
+   * after a pass the next one collects comparisons.
+   */
+  tick(nowMs: number, restMs = 0): readonly DigestComparison[] {
+    this.#isResting = restMs > 0 && nowMs - this.#passEndMs < restMs
     const rows = this.isActive ? this.#budget.take('digest', nowMs) : 0
     if (rows === 0) return NO_COMPARISONS
     this.#pass ??= this.#startPass(nowMs)
@@ -110,6 +121,7 @@ export class DigestScan {
     const next = this.#state.scanDigests(digestsOf, cursor, rows, nowMs, isHeld)
     if (next === undefined) {
       this.#pass = undefined
+      this.#passEndMs = nowMs
       return comparisons
     }
     this.#pass.cursor = next

@@ -50,6 +50,9 @@ export class HeartbeatTargets {
     const silent = membership
       .linkedPeers()
       .filter((peer) => membership.hasMissedHeartbeat(peer, nowMs))
+      .filter(
+        (peer) => membership.self.state !== 'left' || membership.record(peer)?.state !== 'left',
+      )
       .sort((a, b) => contactMs(b) - contactMs(a))
     const asked = silent.splice(0, this.#fanout)
     for (let left = Math.min(this.#fanout - heard, silent.length); left > 0; left--) {

@@ -70,8 +70,9 @@ export class HandOverSender {
     return !heard.some((peer) => this.#confirmations.isAwaited(peer))
   }
 
-  /** How long this node still waits for its turn, with nothing else to send. */
+  /** How long this node has nothing to send: until its turn, or for good. */
   idleMs(nowMs: number): number {
+    if (this.isDone) return Number.POSITIVE_INFINITY
     const waits = this.#pass?.needsTurn && this.#outdatedMs === undefined
     return waits ? this.#turnMs - nowMs : 0
   }

@@ -8,7 +8,7 @@ import { HAND_OVER_COMPARISON_MS, HAND_OVER_MS_MAX } from '../resource-limits.ts
 import { Confirmations } from './confirmations.ts'
 import { DrainCopies } from './drain-copies.ts'
 import { HandOverSender } from './hand-over-sender.ts'
-import { heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
+import { hasStayingPeer, heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
 
 export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy
@@ -119,11 +119,12 @@ export class HandOver {
   get isComplete(): boolean {
     if (this.#startMs === undefined || this.#wasConfirmed) return true
     const { membership } = this.#dependencies
+    if (hasStayingPeer(membership)) return false
     // A dead peer with an open link may only be stalled, and may lack keys of this node.
     const isDead = (id: NodeId) => membership.shownState(id) === 'dead'
     const mayGetPeerBack =
       membership.mode.wasPartialSince(0) && membership.linkedPeers().some(isDead)
-    return stayingPeers(membership).length === 0 && !mayGetPeerBack
+    return !mayGetPeerBack
   }
 
   /** Whether the nodes that stay have the counts. True if none stays, but false if this node is cut off. */
@@ -199,7 +200,8 @@ export class HandOver {
   #haveAllConfirmed(nowMs: number): boolean {
     const { membership } = this.#dependencies
     const { placement } = membership
-    if (placement.view !== this.#view || this.#mayLackReceiver) return false
+    if (this.#askedPeers.size === 0 || placement.view !== this.#view) return false
+    if (this.#mayLackReceiver) return false
     const peers = this.#sender ? stayingPeers(membership) : heardPeers(membership, nowMs)
     return (
       peers.some((peer) => placement.has(peer)) &&

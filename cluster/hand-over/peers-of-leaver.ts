@@ -2,6 +2,14 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone } from '../message.ts'
 
+/**
+ * Whether this node has left a cluster in which each leaver sends all its counts to the nodes that stay. It
+ * then needs no counts of other leavers, and would only send them once more.
+ */
+export function handsOverAll({ self, mode }: Membership): boolean {
+  return self.state === 'left' && mode.isLarge && mode.isPartial
+}
+
 /** The linked peers that have left, too. */
 export function leavingPeers(membership: Membership): NodeId[] {
   return membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
@@ -9,7 +17,15 @@ export function leavingPeers(membership: Membership): NodeId[] {
 
 /** The linked peers that have neither left nor died. */
 export function stayingPeers(membership: Membership): NodeId[] {
-  return membership.linkedPeers().filter((id) => !isGone(membership.record(id)?.state ?? 'left'))
+  return membership.linkedPeers().filter((id) => isStaying(membership, id))
+}
+
+export function hasStayingPeer(membership: Membership): boolean {
+  return membership.linkedPeers().some((id) => isStaying(membership, id))
+}
+
+function isStaying(membership: Membership, id: NodeId): boolean {
+  return !isGone(membership.record(id)?.state ?? 'left')
 }
 
 /** The staying peers that are not silent. */

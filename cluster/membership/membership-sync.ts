@@ -1,9 +1,11 @@
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
+import { leavingPeers } from '../hand-over/peers-of-leaver.ts'
 import type { MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import {
   ABSENCE_INTERVAL_MS,
   FRAME_MEMBERS_MAX,
+  LEAVES_SPREAD_MS,
   MEMBERSHIP_SYNCS_PER_INTERVAL,
 } from '../resource-limits.ts'
 import type { Absence } from './absence.ts'
@@ -89,11 +91,21 @@ export class MembershipSync {
   /** The peer acts on another view. */
   onViewMismatch(peer: NodeId, nowMs: number): void {
     const { mode, ringChangedMs } = this.#membership
+    if (mode.isLarge && this.#awaitsLeavers(nowMs)) return
     if (mode.isLarge && nowMs >= this.#budget.untilMs)
       this.#budget = { untilMs: nowMs + this.#intervalMs, syncs: MEMBERSHIP_SYNCS_PER_INTERVAL }
     if (mode.isLarge && (this.#budget.syncs <= 0 || nowMs - ringChangedMs < this.#intervalMs))
       return
     if (this.#sendAllMembers(peer, nowMs)) this.#budget.syncs -= 1
+  }
+
+  /** Views differ while nodes leave, and no list helps: a linked peer announces its leave itself. */
+  #awaitsLeavers(nowMs: number): boolean {
+    const membership = this.#membership
+    if (membership.self.state === 'left') return true
+    return (
+      nowMs - membership.ringChangedMs < LEAVES_SPREAD_MS && leavingPeers(membership).length > 0
+    )
   }
 
   /** A member is alive that this node considers dead. It gets its record, so that it refutes it. */

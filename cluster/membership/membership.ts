@@ -230,6 +230,7 @@ export class Membership {
     this.failureDetector.mergeContacts(contacts, listedMs, (id) => {
       const member = this.#members.get(id)
       if (member === undefined || member.record.state === 'active') return
+      if (member.record.state === 'left') return
       if (this.failureDetector.checkLiveness(id, nowMs) !== 'alive') return
       if (member.record.state === 'dead') returned.push(id)
       this.#onContact(member, nowMs)

@@ -13,6 +13,7 @@ import {
   HOPS_MAX,
   LATE_NODE_MS,
   LATE_PEER_MS,
+  OWNERSHIP_TRANSFER_MS_MAX,
   REGION_WAIT_MS,
   UNDO_TIMEOUT_MS,
 } from '../resource-limits.ts'
@@ -21,6 +22,7 @@ import { childSpan } from './child-span.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
 import { type DecidedKey, ForwardBatches } from './forward-batches.ts'
 import {
+  type Deadline,
   delayedBy,
   type InFlightCheck,
   isAwaited,
@@ -243,6 +245,16 @@ export class Forwarder {
   /** See `LATE_NODE_MS`. */
   isLate(nowMs: number): boolean {
     return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
+  }
+
+  /**
+   * The deadline of a check whose client names none. Only a late node needs it: it notices each timeout
+   * late, and its stalls extend them.
+   */
+  defaultDeadline(nowMs: number): Deadline | undefined {
+    if (!this.isLate(nowMs) || this.#regions?.own !== undefined) return undefined
+    const waitMs = Math.max(OWNERSHIP_TRANSFER_MS_MAX, FORWARD_ATTEMPTS_MAX * this.#timeoutMsMax)
+    return { atMs: nowMs + waitMs, isAnswered: false }
   }
 
   /**

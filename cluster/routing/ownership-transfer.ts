@@ -1,6 +1,7 @@
 import { type Counts, NO_COUNTS } from '../../crdt/counts.ts'
 import type { LevelsBlock } from '../../crdt/levels.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { handsOverAll } from '../hand-over/peers-of-leaver.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone, type OwnershipTransferMessage } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
@@ -158,7 +159,8 @@ export class OwnershipTransfer {
     const isTransferred = (hashHi: number) => placement.owner(hashHi) === owner
     const mayBecomeOurs = (hashHi: number) =>
       !placement.has(from) || placement.owner(hashHi) !== self.id
-    this.#state.importLevels(levels, isTransferred, nowMs, mayBecomeOurs)
+    if (!handsOverAll(this.#membership))
+      this.#state.importLevels(levels, isTransferred, nowMs, mayBecomeOurs)
     if (self.state === 'left') this.#passOn(from, levels, nowMs)
     if (members.length > 0) this.#pendingPeers.delete(from)
   }

@@ -145,6 +145,18 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
   }
 }
 
+/** The first byte of an array with the fields of `key-request` or `key-sent`. */
+const KEY_FETCH_HEAD = 0x97
+
+/** The kind of a frame by its first bytes. It is only a hint, because the frame may be malformed. */
+export function peekKind(
+  bytes: Uint8Array,
+): (typeof MESSAGE_KINDS)[number] | 'key-fetch' | undefined {
+  // An array with more than 15 items has two further bytes for its length.
+  const kind = MESSAGE_KINDS[bytes[bytes[0] === 0xdc ? 4 : 2] as number]
+  return kind === 'repair' && bytes[0] === KEY_FETCH_HEAD ? 'key-fetch' : kind
+}
+
 /**
  * A peer with a later version may send further kinds of messages. They are ignored, but do not
  * count as invalid data.

@@ -17,6 +17,7 @@ import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
+import { optimiseLaterInFleets } from '../runtime/timing/optimiser.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
@@ -95,6 +96,7 @@ async function composeNode(
     waitsForSeeds: cluster.waitForSeeds,
   })
   const { driver } = runtime
+  if (hasOwnProcess) optimiseLaterInFleets(driver)
   const keyring = opened.add(network.followKeyring(runtime.queries))
 
   // Stored counts need the stored limits, so the snapshot is loaded after them.

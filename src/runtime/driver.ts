@@ -22,9 +22,11 @@ import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse, type Target } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
+import { Inbox } from './cluster/inbox.ts'
 import { MemberLog } from './cluster/member-log.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
 import { OrderedRequests } from './ordering/ordered-requests.ts'
+import { BackgroundWork } from './timing/background-work.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
 import { EventLoopLag } from './timing/event-loop-lag.ts'
@@ -78,7 +80,9 @@ export class Driver implements LimiterBackend {
     () => this.#flushEffects(),
     () => this.#isCalm(),
   )
-  readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs))
+  readonly #background = new BackgroundWork()
+  readonly #inbox = new Inbox((from, frame) => this.#deliver(from, frame), this.#background)
+  readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs), this.#background)
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
 
@@ -97,8 +101,10 @@ export class Driver implements LimiterBackend {
     const { membership, peerMetadata } = core.replica
     this.#memberLog = new MemberLog(log, membership)
     const self = membership.self.id
+    const onBlocked = (peer: NodeId) => this.#inbox.discard(peer)
     this.#peerMessages =
-      transport && new PeerMessages({ self, peerMetadata, metrics, log, queries, transport })
+      transport &&
+      new PeerMessages({ self, peerMetadata, metrics, log, queries, transport, onBlocked })
   }
 
   /** Calls the listener at each tick, before the core gets it. */
@@ -113,6 +119,7 @@ export class Driver implements LimiterBackend {
   /** Starts the ticks, and lets the transport look for other nodes. */
   start(): void {
     this.#phase = 'started'
+    if (this.#transport !== undefined) this.#background.start()
     this.#transport?.attach({
       onFrame: (from, frame) => this.#onFrame(from, frame),
       onOversizedFrame: (from) => this.#peerMessages?.onMalformedFrame(from, 'oversize'),
@@ -159,6 +166,8 @@ export class Driver implements LimiterBackend {
   /** Decides all waiting checks here and stops. */
   stop(): void {
     this.#tickTimer.stop()
+    this.#background.stop()
+    this.#inbox.flushAll()
     this.#phase = 'stopped'
     this.#decidePending()
     this.#memberLog.flush()
@@ -303,7 +312,14 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
+  /** A few peers cannot send enough at once to delay checks. */
   #onFrame(from: NodeId, frame: Uint8Array): void {
+    const { membership } = this.core.replica
+    if (!membership.mode.isLarge || !membership.isLinked(from)) this.#inbox.deliverNow(from, frame)
+    else if (this.#inbox.add(from, frame)) membership.recordContact(from, this.timeMs())
+  }
+
+  #deliver(from: NodeId, frame: Uint8Array): void {
     const message = this.#peerMessages?.decode(from, frame)
     if (message === undefined) return
     const { peerMetadata } = this.core.replica
@@ -315,14 +331,18 @@ export class Driver implements LimiterBackend {
   }
 
   #onLinkChange(peer: NodeId, change: LinkChange): void {
+    this.#inbox.flush(peer)
     this.core.receive(peer, change, this.timeMs())
     this.flushSoon()
   }
 
   #tick(dueMs: number): void {
+    if (this.core.replica.needsAllMessages) this.#inbox.flushAll()
     const jumpMs = this.#clockFollower.tick()
     const nowMs = this.timeMs()
-    const lateMs = this.#tickTimer.lateMs(dueMs, nowMs - jumpMs)
+    // A tick that has let clients go first shows no overload.
+    const { yieldedMs } = this.#background
+    const lateMs = this.#tickTimer.lateMs(dueMs + yieldedMs, nowMs - jumpMs)
     this.#eventLoopLag.record(lateMs, nowMs)
     this.#metrics.observeTick(lateMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs, lateMs)
@@ -330,7 +350,7 @@ export class Driver implements LimiterBackend {
     this.#carriedUse.tick(nowMs)
     this.core.tick(nowMs)
     this.#flushEffects()
-    this.core.replica.budget.endTick(lateMs, this.timeMs())
+    this.core.replica.budget.endTick(lateMs + yieldedMs, this.timeMs())
     this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
       for (const listener of this.#endListeners.splice(0)) listener()

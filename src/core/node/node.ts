@@ -183,7 +183,10 @@ export class Node {
     const rejection = this.#validateCheck(state, request)
     if (rejection !== undefined) return rejection
     const { key, timeoutMs } = request
-    const deadline = timeoutMs === undefined ? undefined : answerDeadline(timeoutMs, nowMs)
+    const deadline =
+      timeoutMs === undefined
+        ? this.#replica.defaultDeadline(nowMs)
+        : answerDeadline(timeoutMs, nowMs)
     return this.#decideOrForward('check', state, state.hash(key), request, nowMs, deadline, trace)
   }
 

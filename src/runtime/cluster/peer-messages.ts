@@ -18,6 +18,8 @@ export interface PeerMessagesDependencies {
   readonly log: Logger
   /** Gets the questions of other nodes, which do not concern the core. */
   readonly queries?: ClusterQueries | undefined
+  /** The transport has blocked this peer for its malformed frames. */
+  readonly onBlocked?: (peer: NodeId) => void
 }
 
 /** Encodes the messages to peers, each in the peer's version, and decodes those from peers. */
@@ -68,6 +70,7 @@ export class PeerMessages {
     }
     log.warn({ event: 'frame_malformed', peer, reason })
     if (transport.reportMalformedFrame?.(peer) !== true) return
+    this.#dependencies.onBlocked?.(peer)
     metrics.rejectedRequests.countBlockedPeer()
     log.error({ event: 'peer_distrusted', peer }, 'too many malformed frames: peer blocked')
   }

@@ -1,4 +1,5 @@
 import { IDLE_TICK_MS, LARGE_REST_TICK_MS_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { BackgroundWork } from './background-work.ts'
 
 const BUSY_MS = 2
 /**
@@ -10,6 +11,7 @@ const OVERLOAD_LATE_MS = IDLE_TICK_MS
 /** Calls a node when its next tick is due. Times are those of the node. */
 export class TickTimer {
   readonly #tick: (dueMs: number) => void
+  readonly #background: BackgroundWork
   #timer: NodeJS.Timeout | undefined
   #dueMs = Number.POSITIVE_INFINITY
   #isLate = false
@@ -27,8 +29,9 @@ export class TickTimer {
   #askedToPostponeMs = Number.NEGATIVE_INFINITY
 
   /** `tick` gets the time for which it was planned. */
-  constructor(tick: (dueMs: number) => void) {
+  constructor(tick: (dueMs: number) => void, background = new BackgroundWork()) {
     this.#tick = tick
+    this.#background = background
   }
 
   /** When the next tick is planned. */
@@ -88,11 +91,11 @@ export class TickTimer {
   }
 
   /**
-   * After a stall the timer runs before the sockets are read. `setImmediate` lets waiting frames come
+   * After a stall the timer runs before the sockets are read. `BackgroundWork` lets waiting frames come
    * first, so that the node does not treat its own stall as silence of its peers.
    */
   readonly #onTimer = () => {
-    setImmediate(() => {
+    this.#background.schedule('tick', () => {
       if (!this.#isRunning) return
       const dueMs = this.#dueMs
       this.#dueMs = Number.POSITIVE_INFINITY
