@@ -18,8 +18,8 @@ const AWAITED: ReadonlySet<ReturnType<typeof peekKind>> = new Set([
 
 /** How long a step delivers messages. Longer: checks wait for it. */
 const STEP_MS = 5
-/** If checks fill the turns, a step takes this part of the time that it has waited, so that it keeps up. */
-const STEP_SHARE = 0.25
+/** For each so many waiting bytes, a step takes that time once more. So it keeps up if checks fill the turns. */
+const STEP_BYTES = 256 * 1024
 /** Above this size of all waiting frames, each new one makes room at once. That slows its sender down. */
 export const INBOX_BYTES_MAX = 4 * 1024 * 1024
 /** A smaller frame counts with this size, because its objects need memory, too. */
@@ -41,7 +41,6 @@ export class Inbox {
   /** The peers whose next frame is no bulk. They come before the others. */
   readonly #hurried = new Set<NodeId>()
   #bytes = 0
-  #scheduledMs = 0
 
   constructor(
     deliver: (from: NodeId, frame: Uint8Array) => void,
@@ -90,13 +89,11 @@ export class Inbox {
   }
 
   #schedule(): void {
-    this.#scheduledMs = this.#nowMs()
     this.#background.schedule('messages', this.#step)
   }
 
   readonly #step = (): void => {
-    const startMs = this.#nowMs()
-    const endMs = startMs + Math.max(STEP_MS, STEP_SHARE * (startMs - this.#scheduledMs))
+    const endMs = this.#nowMs() + STEP_MS * (1 + this.#bytes / STEP_BYTES)
     try {
       do this.#deliverNext()
       while (this.#queues.size > 0 && this.#nowMs() < endMs)

@@ -3,9 +3,9 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 /** Node.js publishes each connection that a server of this process accepts. */
 const ACCEPTED = 'net.server.socket'
 /** After background work, new connections come first for this many times its duration. */
-const YIELD_FACTOR = 3
+const YIELD_FACTOR = 10
 /** Longer: peers miss the heartbeats of this node. */
-const YIELD_MS_MAX = 300
+const YIELD_MS_MAX = 400
 
 /** In the order in which they run: a tick must not take unread messages for silence. */
 const JOBS = ['messages', 'tick'] as const
@@ -23,7 +23,8 @@ export class BackgroundWork {
   readonly #nowMs: () => number
   #isScheduled = false
   #hasAccepted = false
-  #yieldsUntilMs = 0
+  #yieldMsMax = 0
+  /** The end of the first turn in which the waiting jobs could have run. That turn may be long by itself. */
   #yieldsSinceMs: number | undefined
   /** Whether the last turn has accepted a connection, so that further ones may wait. */
   isAccepting = false
@@ -63,25 +64,23 @@ export class BackgroundWork {
     this.isAccepting = this.#hasAccepted
     this.#hasAccepted = false
     try {
-      const mustYield = this.isAccepting && this.#nowMs() < this.#yieldsUntilMs
-      if (this.#jobs.size === 0) return
-      if (mustYield) this.#yieldsSinceMs ??= this.#nowMs()
-      else this.#runJobs()
+      if (this.#jobs.size > 0) this.#runOrYield()
     } finally {
       if (this.isAccepting || this.#jobs.size > 0) this.#awaitEndOfTurn()
     }
   }
 
-  #runJobs(): void {
+  #runOrYield(): void {
     const startMs = this.#nowMs()
-    this.yieldedMs = startMs - (this.#yieldsSinceMs ?? startMs)
+    this.#yieldsSinceMs ??= startMs
+    this.yieldedMs = startMs - this.#yieldsSinceMs
+    if (this.isAccepting && this.yieldedMs < this.#yieldMsMax) return
     this.#yieldsSinceMs = undefined
     for (const job of JOBS) {
       const run = this.#jobs.get(job)
       this.#jobs.delete(job)
       run?.()
     }
-    const endMs = this.#nowMs()
-    this.#yieldsUntilMs = endMs + Math.min(YIELD_MS_MAX, YIELD_FACTOR * (endMs - startMs))
+    this.#yieldMsMax = Math.min(YIELD_MS_MAX, YIELD_FACTOR * Math.floor(this.#nowMs() - startMs))
   }
 }

@@ -57,10 +57,9 @@ test('while clients connect, only the frames of checks do not wait', () => {
   expect(node.delivered).toEqual(['n3 reply', 'n2 settings', 'n1 repair'])
 })
 
-test('steps grow with the turns of a busy node', () => {
+test('steps grow with the backlog', () => {
   const node = slowNode()
-  for (let count = 0; count < 20; count++) node.inbox.add(n1, REPAIR)
-  node.nowMs += 120
+  for (let count = 0; count < 20; count++) node.inbox.add(n1, Buffer.concat([REPAIR], 64 * 1024))
   node.endTurn()
   expect(node.delivered).toHaveLength(10)
 })

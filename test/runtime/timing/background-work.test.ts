@@ -7,13 +7,13 @@ import { BackgroundWork } from '../../../src/runtime/timing/background-work.ts'
 const CLIENTS = 40
 
 /** A node with endless ticks of 50 ms gets many connections at once. Returns the ticks between the first and the last. */
-async function ticksWhileAccepting(connectionMs: number): Promise<number> {
+async function ticksWhileAccepting(connectionMs: number, afterTickMs = 0): Promise<number> {
   let nowMs = 0
   let ticks = 0
   const ticksAtAccept: number[] = []
   const background = new BackgroundWork(() => nowMs)
   const server = createServer((socket) => {
-    nowMs += connectionMs
+    nowMs += connectionMs + (ticksAtAccept.at(-1) === ticks ? 0 : afterTickMs)
     ticksAtAccept.push(ticks)
     socket.end()
   })
@@ -40,7 +40,11 @@ test('waiting connections are accepted without a tick for each', async () => {
 })
 
 test('connections do not stop the ticks', async () => {
-  expect(await ticksWhileAccepting(30)).toBeGreaterThanOrEqual(7)
+  expect(await ticksWhileAccepting(100)).toBeGreaterThanOrEqual(7)
+})
+
+test('the long turn after a tick does not use up the time of the connections', async () => {
+  expect(await ticksWhileAccepting(1, 500)).toBeLessThan(CLIENTS / 4)
 })
 
 test('a tick comes after the messages of its turn', async () => {
