@@ -140,8 +140,7 @@ function asString(field: unknown, bytesMax: number): string {
   if (field.length > bytesMax) throw new MalformedFrameError()
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   // Each frame of counts has dozens of ids, and a pattern reads them faster than a loop.
-  const fits =
-    field.length * 3 <= bytesMax || (field.length <= bytesMax && PRINTABLE_ASCII.test(field))
+  const fits = field.length * 3 <= bytesMax || PRINTABLE_ASCII.test(field)
   if (!fits && utf8Length(field) > bytesMax) throw new MalformedFrameError()
   return field
 }

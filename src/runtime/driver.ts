@@ -312,7 +312,7 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
-  /** A few peers cannot send enough at once to delay checks. */
+  /** Frames wait only in a large cluster, where many peers send them at once. */
   #onFrame(from: NodeId, frame: Uint8Array): void {
     const { membership } = this.core.replica
     if (!membership.mode.isLarge || !membership.isLinked(from)) this.#inbox.deliverNow(from, frame)

@@ -9,7 +9,7 @@ const BULK: ReadonlySet<ReturnType<typeof peekKind>> = new Set([
   'ownership-transfer',
   'membership-sync',
 ] as const)
-/** A check waits for each of these messages. */
+/** The messages that a check waits for. */
 const AWAITED: ReadonlySet<ReturnType<typeof peekKind>> = new Set([
   'forward',
   'reply',
@@ -18,7 +18,7 @@ const AWAITED: ReadonlySet<ReturnType<typeof peekKind>> = new Set([
 
 /** How long a step delivers messages. Longer: checks wait for it. */
 const STEP_MS = 5
-/** For each so many waiting bytes, a step takes that time once more. So it keeps up if checks fill the turns. */
+/** Steps grow with the backlog, so that a busy node keeps up. With this many bytes, they take twice as long. */
 const STEP_BYTES = 256 * 1024
 /** Above this size of all waiting frames, each new one makes room at once. That slows its sender down. */
 export const INBOX_BYTES_MAX = 4 * 1024 * 1024

@@ -18,8 +18,8 @@ const ACKNOWLEDGED_KEYS_MAX = 65_536
  * The last lists of owners that have left in order. The next owner of a key can list it only after all
  * hand-overs. Without these lists, a scale-in would turn most checks into forwards, just when nodes are busiest.
  *
- * An acknowledgement of the next owner does not show that a key is far from its limits. So it ends the use
- * of these lists for that key, and a node admits at most one cap by them.
+ * An acknowledgement of the next owner does not show that a key is far from its limits. After the first
+ * one, a node stops using the former list for that key. So it admits at most one cap in this way.
  */
 export class FormerLists {
   readonly #lists = new Map<NodeId, FormerList>()
