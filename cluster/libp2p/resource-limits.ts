@@ -62,17 +62,17 @@ export const REDIAL_BACKOFF_FACTOR = 1.3
 export const REDIAL_MS_MAX = 5_000
 /**
  * If at least `RATIONED_TARGETS_MIN` peers have failed repeatedly, they share this many attempts per
- * second. More: when a split ends, all links open at once, and checks wait.
+ * second. More: a split causes more work. Fewer: nodes notice its end later.
  */
 export const REDIALS_PER_S = 1
 export const RATIONED_TARGETS_MIN = 5
 /**
- * When one of them answers, the others wait for this many times the time that the process was busy
- * during the attempt. So links open quickly on an idle machine, and slowly on a full one.
+ * A node that has lost as many links pauses after each new handshake, for this many times the time that
+ * the process was busy during it. So links open quickly on an idle machine, and slowly on a full one.
  */
-export const REDIAL_PAUSE_FACTOR = 20
+export const RELINK_PAUSE_FACTOR = 20
 /** Longer: a split between pods with a low limit of processor time lasts for minutes after its end. */
-export const REDIAL_PAUSE_MS_MAX = 2_000
+export const RELINK_PAUSE_MS_MAX = 2_000
 /**
  * Each delay is randomly longer or shorter by up to this share, so that peers do not dial at the
  * same time.

@@ -32,6 +32,7 @@ import {
   DIAL_DELAY_MS,
   LINK_LOSS_DIAL_DELAY_MS,
   MALFORMED_FRAME_PAUSE_MS,
+  RATIONED_TARGETS_MIN,
   SEEDS_MAX,
   STOP_CLOSE_MS,
   STOP_FLUSH_MS,
@@ -232,6 +233,8 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #seeds: Seeds
   readonly #initialSeeds: readonly SeedAddress[]
   readonly #knownPeers = new Map<NodeId, KnownPeer>()
+  /** The known peers whose link has closed. */
+  readonly #lostPeers = new Set<NodeId>()
   /** Broadcasts that are being signed. */
   readonly #pendingBroadcasts = new Set<Promise<unknown>>()
   readonly #stopped = new AbortController()
@@ -314,7 +317,7 @@ class Libp2pAdapter implements Libp2pTransport {
       refusalCheck,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
-      dialKind: (addresses) => this.#dialKind(addresses),
+      dialKind: (members, addresses) => this.#dialKind(members, addresses),
       isLinked: (peer) => this.#links.has(peer),
       isConnected: (peer) => this.#links.isConnected(peer),
       peersAt: (ip) => this.#peersAt(ip),
@@ -424,6 +427,7 @@ class Libp2pAdapter implements Libp2pTransport {
 
   removePeer(peer: NodeId): void {
     this.#knownPeers.delete(peer)
+    this.#lostPeers.delete(peer)
     this.#redialLoop.remove(peer)
     this.#links.disconnect(peer, 'this peer is forgotten')
   }
@@ -479,7 +483,12 @@ class Libp2pAdapter implements Libp2pTransport {
   async #dialPeer(peer: NodeId, signal: AbortSignal): Promise<'done' | 'retry'> {
     const known = this.#knownPeers.get(peer)
     if (known === undefined || this.#links.has(peer)) return 'done'
-    const outcome = await this.#dialler.dialPeer(peer, known.addresses, signal, this.#dialKind())
+    const outcome = await this.#dialler.dialPeer(
+      peer,
+      known.addresses,
+      signal,
+      this.#dialKind([peer]),
+    )
     // Peers dial this node, too. A link that opened meanwhile proves that the peer is alive.
     if (outcome === 'refused' && !signal.aborted && !this.#links.has(peer)) {
       this.#notify((listener) => listener.onConnectionRefused(peer))
@@ -488,7 +497,9 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   /** The addresses of a seed's name show the size of the cluster before its members are known. */
-  #dialKind(seedAddresses = 0): DialKind {
+  #dialKind(peers: readonly NodeId[], seedAddresses = 0): DialKind {
+    const lost = this.#lostPeers
+    if (lost.size >= RATIONED_TARGETS_MIN && peers.some((peer) => lost.has(peer))) return 'relink'
     const nodes = Math.max(this.#knownPeers.size + 1, seedAddresses)
     return nodes > CONNECTED_NODES_MAX ? 'direct' : 'connection'
   }
@@ -501,7 +512,7 @@ class Libp2pAdapter implements Libp2pTransport {
     const parsedAddresses = parsePeerAddresses(peer, addresses, this.#onFault)
     const attempt = async (signal: AbortSignal) => {
       if (!this.#links.has(peer))
-        await this.#dialler.dialPeer(peer, parsedAddresses, signal, this.#dialKind())
+        await this.#dialler.dialPeer(peer, parsedAddresses, signal, this.#dialKind([peer]))
       this.#redialLoop.remove(key)
       return 'done' as const
     }
@@ -514,12 +525,14 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   #onLinkUp(peer: NodeId, version: number): void {
+    this.#lostPeers.delete(peer)
     this.#notify((listener) => listener.onLinkUp(peer, version))
     this.#redialLoop.onConnected(peer)
     this.#overlay.onLinkChange()
   }
 
   #onLinkDown(peer: NodeId, isClosedByPeer: boolean): void {
+    if (this.#knownPeers.has(peer)) this.#lostPeers.add(peer)
     this.#overlay.onLinkChange()
     this.#notify((listener) => listener.onLinkDown(peer, isClosedByPeer))
     this.#redialLoop.retry(peer, this.#dialDelayMs(peer, LINK_LOSS_DIAL_DELAY_MS))

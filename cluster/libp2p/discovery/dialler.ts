@@ -25,9 +25,10 @@ export type DialOutcome =
 /**
  * - `connection`: a connection of libp2p, on which a link opens. See `CONNECTED_NODES_MAX`.
  * - `direct`: a link of `DirectLinks`, or else a connection.
+ * - `relink`: the same for one of many lost links, with pauses for checks.
  * - `overlay`: a connection to a peer that is linked already, so there is no hurry.
  */
-export type DialKind = 'connection' | 'direct' | 'overlay'
+export type DialKind = 'connection' | 'direct' | 'relink' | 'overlay'
 
 interface DiallerDependencies {
   readonly node: Libp2pNode
@@ -134,8 +135,13 @@ export class Dialler {
     this.#activeDials.add(ip)
     try {
       const found =
-        kind === 'direct' &&
-        (await this.#directLinks.dial({ ...parsePeerAddress(ip), peer }, this.#timeoutMs, signal))
+        (kind === 'direct' || kind === 'relink') &&
+        (await this.#directLinks.dial(
+          { ...parsePeerAddress(ip), peer },
+          kind,
+          this.#timeoutMs,
+          signal,
+        ))
       if (found === this.#node.peerId.toString()) return { type: 'self' }
       if (found) return { type: 'connected', peer: found }
       // With the other kinds, the peer is known to answer by now.

@@ -6,8 +6,6 @@ import {
   REDIAL_JITTER,
   REDIAL_MS,
   REDIAL_MS_MAX,
-  REDIAL_PAUSE_FACTOR,
-  REDIAL_PAUSE_MS_MAX,
   REDIALS_PER_S,
 } from '../resource-limits.ts'
 
@@ -35,7 +33,7 @@ interface Target {
 /**
  * Keeps dialling peers and seeds. libp2p dials once and does not reconnect after a failure. This
  * loop does, with one attempt at a time for each target, and with growing, jittered delays.
- * Targets that fail repeatedly share `REDIALS_PER_S`, and wait after one of them has answered.
+ * Targets that fail repeatedly share `REDIALS_PER_S`.
  */
 export class RedialLoop {
   readonly #targets = new Map<string, Target>()
@@ -43,17 +41,9 @@ export class RedialLoop {
   readonly #pollMs: number
   /** The target that is tried before its turn, because another one has answered again. */
   #hurried: Target | undefined
-  /** See `REDIAL_PAUSE_FACTOR`. */
-  #pausedUntilMs = 0
-  readonly #busyMs: () => number
 
-  /** `pollMs`: the delay after the outcome `poll`. `busyMs`: how long this process has not been idle. */
-  constructor(
-    onError: (error: unknown) => void,
-    pollMs: number = DISCOVERY_INTERVAL_MS,
-    busyMs: () => number = () => performance.eventLoopUtilization().active,
-  ) {
-    this.#busyMs = busyMs
+  /** `pollMs`: the delay after the outcome `poll`. */
+  constructor(onError: (error: unknown) => void, pollMs: number = DISCOVERY_INTERVAL_MS) {
     this.#onError = onError
     this.#pollMs = pollMs
   }
@@ -76,12 +66,6 @@ export class RedialLoop {
 
   has(key: string): boolean {
     return this.#targets.has(key)
-  }
-
-  /** Whether the target is one of many that fail, and waits for its turn. */
-  isRationed(key: string): boolean {
-    const target = this.#targets.get(key)
-    return target !== undefined && this.#sharingMs(target) > 0
   }
 
   /** The target was lost or may have another address: try again, starting with short delays. */
@@ -136,29 +120,16 @@ export class RedialLoop {
   }
 
   async #run(target: Target): Promise<void> {
-    const pauseMs = this.#pausedUntilMs - performance.now()
-    if (pauseMs > 0 && this.#sharingMs(target) > 0) {
-      const afterMs = this.#hurried === target ? 0 : Math.random() * this.#sharingMs(target)
-      this.#schedule(target, pauseMs + afterMs)
-      return
-    }
     target.isRunning = true
     let outcome: AttemptOutcome = 'retry'
-    const startMs = this.#busyMs()
     try {
       outcome = await target.attempt(target.abort.signal)
     } finally {
       if (this.#hurried === target) this.#hurried = undefined
-      if (outcome === 'done' && hasFailedRepeatedly(target)) this.#pause(this.#busyMs() - startMs)
+      if (outcome === 'done' && hasFailedRepeatedly(target)) this.#hurryNext(0)
       target.isRunning = false
       if (!target.abort.signal.aborted) this.#scheduleNext(target, outcome)
     }
-  }
-
-  #pause(busyMs: number): void {
-    const pauseMs = Math.min(REDIAL_PAUSE_MS_MAX, REDIAL_PAUSE_FACTOR * busyMs)
-    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, performance.now() + pauseMs)
-    this.#hurryNext(0)
   }
 
   /** The time in which each failing target has one turn. 0 if this target need not share. */

@@ -42,8 +42,8 @@ export interface SeedsDependencies {
   readonly refusalCheck: RefusalCheck
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
-  /** How to dial a seed with this many addresses. */
-  readonly dialKind: (addresses: number) => DialKind
+  /** How to dial a seed with this many addresses, at the address of these members. */
+  readonly dialKind: (members: readonly NodeId[], addresses: number) => DialKind
   readonly isLinked: (peer: NodeId) => boolean
   /** Whether there is a connection, whose link may open later. */
   readonly isConnected: (peer: NodeId) => boolean
@@ -171,7 +171,7 @@ export class Seeds {
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
       const outcome = ownIps.has(ip) ? 'self' : await this.#dial(seed, ip, signal)
-      // A split has ended. The redial loop opens the other links, with pauses for checks.
+      // A split has ended. The other links may take so long that this answer of the name is outdated.
       if (outcome === 'returned' && canFindMore) return 'poll'
       if (outcome === 'failed') silent.push(ip)
       if (outcome === 'refused') refused.push(ip)
@@ -231,12 +231,12 @@ export class Seeds {
       return 'connected'
     }
     const peer = namedPeer(address)
-    const lost = members.filter((id) => this.#dependencies.redialLoop.isRationed(id))
+    const kind = dialKind(members, ips.length)
     const startMs = performance.now()
-    const outcome = await dialler.dial(ip, peer, signal, dialKind(ips.length))
+    const outcome = await dialler.dial(ip, peer, signal, kind)
     if (outcome.type === 'connected') {
       peersByIp.set(ip, outcome.peer)
-      return lost.includes(outcome.peer) ? 'returned' : 'connected'
+      return kind === 'relink' && members.includes(outcome.peer) ? 'returned' : 'connected'
     }
     if (outcome.type !== 'self') return outcome.type
     if (await this.#dependencies.isAnsweredByOther(startMs)) {

@@ -6,7 +6,7 @@ import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { PeerAddress } from '../discovery/peer-address.ts'
 import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
 import type { AcceptedKeys } from '../security/accepted-keys.ts'
-import { DialQueue, type DialTurn } from './dial-queue.ts'
+import { type DialPace, DialQueue, type DialTurn } from './dial-queue.ts'
 import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
 import type { Links } from './links.ts'
 import type { SharedPort } from './shared-port.ts'
@@ -47,7 +47,7 @@ export class DirectLinks {
   readonly #greeted = new Set<NodeId>()
   /** Accepted sockets, with or without a link. */
   readonly #accepted = new Set<Socket>()
-  readonly #queue = new DialQueue()
+  readonly #queues = { direct: new DialQueue('direct'), relink: new DialQueue('relink') }
 
   constructor(dependencies: DirectLinksDependencies, options: DirectLinksOptions) {
     this.#dependencies = dependencies
@@ -79,10 +79,11 @@ export class DirectLinks {
    */
   async dial(
     address: PeerAddress,
+    pace: DialPace,
     connectTimeoutMs: number,
     cancelled: AbortSignal,
   ): Promise<NodeId | undefined> {
-    const turn = await this.#queue.takeTurn()
+    const turn = await this.#queues[pace].takeTurn()
     try {
       cancelled.throwIfAborted()
       // The peer may have dialled this node meanwhile.

@@ -26,7 +26,6 @@ function attempts(answers: readonly AttemptOutcome[], durationMs = 0) {
 
 const errors: unknown[] = []
 let redial: RedialLoop
-let busyMs = 0
 
 beforeEach(() => {
   vi.useFakeTimers({ now: 0 })
@@ -34,8 +33,6 @@ beforeEach(() => {
   errors.length = 0
   redial = new RedialLoop(
     (error) => errors.push(error),
-    undefined,
-    () => busyMs,
   )
 })
 
@@ -156,18 +153,5 @@ describe('many targets that do not answer', () => {
     await vi.advanceTimersByTimeAsync(60_000)
     expect(startedMs).toHaveLength(40)
     expect(Math.max(...startedMs) - Math.min(...startedMs)).toBeLessThan(1_000)
-  })
-
-  test('are tried every two seconds if each attempt keeps the process busy for long', async () => {
-    let outcome: AttemptOutcome = 'retry'
-    const startedMs = await failForAMinute(() => {
-      busyMs += 400
-      return outcome
-    })
-    outcome = 'done'
-    await vi.advanceTimersByTimeAsync(90_000)
-    expect(startedMs).toHaveLength(40)
-    const pausesMs = startedMs.slice(1, -5).map((atMs, at) => atMs - (startedMs[at] as number))
-    expect(new Set(pausesMs)).toEqual(new Set([2_000]))
   })
 })

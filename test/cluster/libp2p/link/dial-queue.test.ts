@@ -16,8 +16,7 @@ async function pass(ms: number): Promise<void> {
 }
 
 /** Asks for twenty turns, and returns those that have begun. */
-async function dialMany(connects: boolean): Promise<DialTurn[]> {
-  const queue = new DialQueue()
+async function dialMany(connects: boolean, queue = new DialQueue()): Promise<DialTurn[]> {
   const begun: DialTurn[] = []
   for (let dial = 0; dial < 20; dial++) {
     void queue.takeTurn().then((turn) => {
@@ -48,4 +47,27 @@ test.each([
   begun[0]?.end()
   await pass(0)
   expect(begun).toHaveLength(2 * HANDSHAKES_MAX)
+})
+
+test.each([
+  { handshakeMs: 5, pauseMs: 100 },
+  { handshakeMs: 400, pauseMs: 2_000 },
+])('after a relink of $handshakeMs ms, the next one waits $pauseMs ms', async (row) => {
+  let busyMs = 0
+  const begun = await dialMany(true, new DialQueue('relink', () => busyMs))
+  busyMs += row.handshakeMs
+  begun[0]?.end()
+  await pass(row.pauseMs - 1)
+  expect(begun).toHaveLength(1)
+  await pass(1)
+  expect(begun).toHaveLength(2)
+})
+
+test('a relink that finds no host causes no pause', async () => {
+  let busyMs = 0
+  const begun = await dialMany(false, new DialQueue('relink', () => busyMs))
+  busyMs += 400
+  begun[0]?.end()
+  await pass(0)
+  expect(begun).toHaveLength(2)
 })

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { parsePeerAddress } from '../../../../cluster/libp2p/discovery/peer-address.ts'
 import { DirectHandshake, readBytes } from '../../../../cluster/libp2p/link/direct-handshake.ts'
+import { RATIONED_TARGETS_MIN, RELINK_PAUSE_MS_MAX } from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
 import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
@@ -60,6 +61,28 @@ test('two nodes that dial each other keep one link, which also carries their fir
     a.heard.linkEvents.includes(`refused ${b.transport.self}`),
   )
 })
+
+// After a split, a node learns within moments of all links that only its peers have closed.
+test('a busy node that loses many links at once opens them again with pauses', async () => {
+  const node = await start('node')
+  const peers: Node[] = []
+  while (peers.length < RATIONED_TARGETS_MIN + 2) peers.push(await start(`peer ${peers.length}`))
+  const linkUps = () => node.heard.linkEvents.filter((event) => event.startsWith('linked')).length
+  for (const peer of peers) dial(node, peer)
+  await until('all are linked', () => linkUps() === peers.length, 10_000)
+
+  let readings = 0
+  const busy = vi.spyOn(performance, 'eventLoopUtilization')
+  busy.mockImplementation(() => ({ active: 1_000 * readings++, idle: 0, utilization: 1 }))
+  onTestFinished(() => busy.mockRestore())
+  const lostMs = performance.now()
+  for (const { transport } of peers) {
+    transport.disconnect(node.transport.self, 'split')
+    node.transport.disconnect(transport.self, 'split')
+  }
+  await until('two are linked again', () => linkUps() >= peers.length + 2, 10_000)
+  expect(performance.now() - lostMs).toBeGreaterThan(RELINK_PAUSE_MS_MAX)
+}, 30_000)
 
 test('a node links a peer that has the secret and signs this session', async () => {
   const node = await start('a')
