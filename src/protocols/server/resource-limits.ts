@@ -80,6 +80,12 @@ export const SHED_SHARE_MIN = 0.1
  * their share. With fewer, the node is late for another reason, such as a full machine.
  */
 export const OVERLOAD_REQUESTS_MIN = 16
+/**
+ * An HTTP request with a body up to this size counts as this part of one. Otherwise a sidecar with 40 single
+ * checks a second would take them for the cause of a turn of 400 ms.
+ */
+export const SMALL_REQUEST_BYTES = 512
+export const SMALL_REQUEST_SHARE = 1 / 4
 /** How long such a turn shows that requests cause the lag. */
 export const OVERLOAD_QUEUE_MS = 10_000
 /**

@@ -16,6 +16,8 @@ import {
   OVERLOAD_QUEUE_MS,
   OVERLOAD_RELAPSE_MS,
   SHED_SHARE_MIN,
+  SMALL_REQUEST_BYTES,
+  SMALL_REQUEST_SHARE,
 } from '../resource-limits.ts'
 import { ConnectionBacklog } from './connection-backlog.ts'
 import { EarlyRetries } from './early-retries.ts'
@@ -110,6 +112,12 @@ export class Shedding {
     return false
   }
 
+  #rejectsRequest(request: IncomingMessage, isAboveShare = false): boolean {
+    const { 'content-length': bytes = 0, 'transfer-encoding': encoding } = request.headers
+    const isSmall = encoding === undefined && Number(bytes) <= SMALL_REQUEST_BYTES
+    return this.rejects(priorityOf(request), isAboveShare, isSmall ? SMALL_REQUEST_SHARE : 1)
+  }
+
   /** Adds a server whose only `request` listener is its router. */
   addServer(server: Server, clientAddress: ClientAddressReader = peerAddress): void {
     const [router] = server.listeners('request') as RequestListener[]
@@ -120,7 +128,7 @@ export class Shedding {
       return
     }
     const sheddingHandler: RequestListener = (request, response) => {
-      const isRejected = !isExempt(request) && this.rejects(priorityOf(request))
+      const isRejected = !isExempt(request) && this.#rejectsRequest(request)
       if (isRejected) rejectRequest(response, priorityOf(request))
       else this.#route(router, request, response)
     }
@@ -161,7 +169,7 @@ export class Shedding {
     const { usage } = tenants
     const retries: EarlyRetries = new EarlyRetries({
       handle: (request, response, tenant) => {
-        if (this.active && this.rejects(priorityOf(request), usage.isAboveShare(tenant))) {
+        if (this.active && this.#rejectsRequest(request, usage.isAboveShare(tenant))) {
           if (usage.isAboveShare(tenant)) retries.noteRejection(request)
           rejectRequest(response, priorityOf(request))
           return
