@@ -268,7 +268,8 @@ export class MessageHandler {
   #onRepair(from: NodeId, repair: RepairMessage, nowMs: number): void {
     const isHandOver =
       repair.round === UNSOLICITED_ROUND && this.#membership.record(from)?.state === 'left'
-    if (isHandOver && handsOverAll(this.#membership)) return
+    // The answer to a key fetch looks like a hand-over.
+    if (isHandOver && handsOverAll(this.#membership) && !this.#requestRouter.isFetching) return
     const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
     const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
     if (result.dropped !== undefined) this.#handOverReceiver.onCountsDropped(from)
@@ -280,7 +281,7 @@ export class MessageHandler {
 
   #onOwnershipTransfer(from: NodeId, transfer: OwnershipTransferMessage, nowMs: number): void {
     const membership = this.#membership
-    this.#mergeCounts(transfer.counts, from, from, nowMs)
+    if (!handsOverAll(membership)) this.#mergeCounts(transfer.counts, from, from, nowMs)
     this.#ownershipTransfer.onTransfer(from, transfer, nowMs)
     for (const record of transfer.members)
       if (record.id === from) membership.mergeRecord(record, nowMs)

@@ -29,6 +29,10 @@ export class AwaitedKeys {
     this.#dependencies = dependencies
   }
 
+  get isFetching(): boolean {
+    return this.#fetching.size > 0
+  }
+
   /** Whether this node owns the key, and has to fetch it first. */
   lacksOwn(hashHi: number): boolean {
     const { placement, self } = this.#dependencies.membership

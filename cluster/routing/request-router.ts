@@ -1,6 +1,7 @@
 import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { FallbackReason } from '../event.ts'
+import { handsOverAll } from '../hand-over/peers-of-leaver.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { ForwardedDecision, ForwardMessage, ReplyMessage } from '../message.ts'
 import { isUndecided } from '../message.ts'
@@ -8,6 +9,7 @@ import type { Outbox } from '../outbox.ts'
 import {
   AWAITED_KEY_MS,
   FORWARD_ATTEMPTS_MAX,
+  FORWARD_TIMEOUT_MS_MAX,
   FORWARD_TIMEOUT_MS_MIN,
   HOPS_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
@@ -87,6 +89,11 @@ export class RequestRouter {
     return this.#keyQueues.has(hashHi) || this.#awaitedKeys.lacksOwn(hashHi)
   }
 
+  /** Whether a check waits for the counts of its key. */
+  get isFetching(): boolean {
+    return this.#awaitedKeys.isFetching
+  }
+
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
     if ((route === 'self' || route === 'wait') && this.#hold(check, route, nowMs)) return
     if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
@@ -118,6 +125,8 @@ export class RequestRouter {
   /** Checks that a peer forwards to this node. `lateMs`: by how much the frame was delayed. */
   onForward(from: NodeId, { view, checks }: ForwardMessage, lateMs: number, nowMs: number): void {
     const { self } = this.#membership
+    // The sender has probably asked another node. Its undo would not follow a check that this node relays.
+    const isTooLate = lateMs > FORWARD_TIMEOUT_MS_MAX && handsOverAll(this.#membership)
     for (const forwarded of checks) {
       const { id, action, rule, hashHi, hashLo, cost, ageMs, hops, isForHolder } = forwarded
       const { isSettlement, validForMs, requestedLeaseTokens, trace, modifiers } = forwarded
@@ -148,7 +157,7 @@ export class RequestRouter {
       }
       const check = validForMs === undefined ? received : delayedBy(received, lateMs)
       if (isForHolder) this.#decideLocally(check, nowMs)
-      else if (this.#hasMoved(check, from, view, nowMs))
+      else if ((isTooLate && action === 'check') || this.#hasMoved(check, from, view, nowMs))
         this.#complete(check, movedDecision(id), self.id, nowMs)
       else this.#routeAndDispatch(check, nowMs)
     }
