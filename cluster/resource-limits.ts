@@ -323,6 +323,8 @@ export const HAND_OVER_SETTLE_MS_MAX = 200
 /** Time between the turns of nodes that leave together, and between the first and the last. */
 export const HAND_OVER_TURN_MS = 250
 export const HAND_OVER_TURNS_MS_MAX = 7_000
+/** If more nodes leave together, they take turns even without fast limits. */
+export const HAND_OVERS_AT_ONCE_MAX = 24
 /** How long a new owner waits for the counts of a key. The node that has asked it waits a little longer. */
 export const AWAITED_KEY_MS = 120
 /** How long a node that has left waits until its counts are handed over. */

@@ -7,6 +7,7 @@ import {
   HAND_OVER_SETTLE_MS_MAX,
   HAND_OVER_TURN_MS,
   HAND_OVER_TURNS_MS_MAX,
+  HAND_OVERS_AT_ONCE_MAX,
 } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
 import type { Confirmations } from './confirmations.ts'
@@ -127,7 +128,8 @@ export class HandOverSender {
     if (pass.receivers === 'owners' && (next === undefined || next.isPastSlowLimits)) {
       this.#servedRing = pass.ring
       // Without fast limits, all counts are safe now. A kill during a wait would still raise an alert.
-      const needsTurn = next !== undefined
+      const needsTurn =
+        next !== undefined || leavingPeers(membership).length >= HAND_OVERS_AT_ONCE_MAX
       this.#pass = { ...pass, receivers: 'replicas', needsTurn, cursor: FIRST_BATCH }
     } else if (next === undefined) this.#pass = undefined
     else {

@@ -233,7 +233,7 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #seeds: Seeds
   readonly #initialSeeds: readonly SeedAddress[]
   readonly #knownPeers = new Map<NodeId, KnownPeer>()
-  /** The known peers whose link has closed. */
+  /** The known peers whose link has closed, and that may be alive. */
   readonly #lostPeers = new Set<NodeId>()
   /** Broadcasts that are being signed. */
   readonly #pendingBroadcasts = new Set<Promise<unknown>>()
@@ -491,6 +491,7 @@ class Libp2pAdapter implements Libp2pTransport {
     )
     // Peers dial this node, too. A link that opened meanwhile proves that the peer is alive.
     if (outcome === 'refused' && !signal.aborted && !this.#links.has(peer)) {
+      this.#lostPeers.delete(peer)
       this.#notify((listener) => listener.onConnectionRefused(peer))
     }
     return this.#links.has(peer) ? 'done' : 'retry'
@@ -499,7 +500,9 @@ class Libp2pAdapter implements Libp2pTransport {
   /** The addresses of a seed's name show the size of the cluster before its members are known. */
   #dialKind(peers: readonly NodeId[], seedAddresses = 0): DialKind {
     const lost = this.#lostPeers
-    if (lost.size >= RATIONED_TARGETS_MIN && peers.some((peer) => lost.has(peer))) return 'relink'
+    // The first link cannot wait: a seed that has restarted would continue alone.
+    const isPaced = lost.size >= RATIONED_TARGETS_MIN && this.#links.size > 0
+    if (isPaced && peers.some((peer) => lost.has(peer))) return 'relink'
     const nodes = Math.max(this.#knownPeers.size + 1, seedAddresses)
     return nodes > CONNECTED_NODES_MAX ? 'direct' : 'connection'
   }

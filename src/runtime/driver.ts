@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
-import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
+import { HAND_OVER_MS_MAX, HAND_OVERS_AT_ONCE_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -143,8 +143,12 @@ export class Driver implements LimiterBackend {
 
   /** Transfers all keys to other nodes. This node still answers checks, and forwards them. */
   leave(): void {
-    this.core.leave(this.timeMs())
-    this.#flushEffects()
+    const transfer = () => {
+      this.core.leave(this.timeMs())
+      this.#flushEffects()
+    }
+    if (this.core.replica.membership.linkCount < HAND_OVERS_AT_ONCE_MAX) transfer()
+    else this.#background.backOffAfter(transfer)
   }
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */

@@ -1,4 +1,5 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { STALL_MS } from '../../../cluster/resource-limits.ts'
 
 /** Node.js publishes each connection that a server of this process accepts. */
 const ACCEPTED = 'net.server.socket'
@@ -6,6 +7,10 @@ const ACCEPTED = 'net.server.socket'
 const YIELD_FACTOR = 10
 /** Longer: peers miss the heartbeats of this node. */
 const YIELD_MS_MAX = 400
+/** See `backOffAfter`. Longer: a node that is killed early has handed over fewer counts. */
+const BACK_OFF_FACTOR = 3
+/** Including the work itself. */
+const BACK_OFF_MS_MAX = 1_600
 
 /** In the order in which they run: a tick must not take unread messages for silence. */
 const JOBS = ['messages', 'tick'] as const
@@ -24,11 +29,12 @@ export class BackgroundWork {
   #isScheduled = false
   #hasAccepted = false
   #yieldMsMax = 0
+  #isBackingOff = false
   /** The end of the first turn in which the waiting jobs could have run. That turn may be long by itself. */
   #yieldsSinceMs: number | undefined
   /** Whether the last turn has accepted a connection, so that further ones may wait. */
   isAccepting = false
-  /** For how long the running jobs have let clients go first. */
+  /** For how long the running jobs have let clients go first, or have backed off. */
   yieldedMs = 0
 
   constructor(nowMs = () => performance.now()) {
@@ -49,6 +55,32 @@ export class BackgroundWork {
     this.#awaitEndOfTurn()
   }
 
+  /**
+   * Runs work that many nodes do at the same moment. If it had to wait for the processor, these nodes fill a
+   * machine. The jobs then pause for a random time, so that they do not all continue together.
+   */
+  backOffAfter(work: () => void): void {
+    const [startMs, usedBefore] = [this.#nowMs(), process.cpuUsage()]
+    work()
+    const { user, system } = process.cpuUsage(usedBefore)
+    const endMs = this.#nowMs()
+    const waitedMs = endMs - startMs - (user + system) / 1_000
+    const pauseMsMax = Math.min(startMs + BACK_OFF_MS_MAX - endMs, BACK_OFF_FACTOR * waitedMs)
+    if (pauseMsMax < STALL_MS) return
+    this.#yieldsSinceMs ??= endMs
+    this.#isBackingOff = true
+    setTimeout(this.#resume, Math.random() * pauseMsMax)
+  }
+
+  readonly #resume = (): void => {
+    this.#isBackingOff = false
+    this.#awaitEndOfTurn()
+  }
+
+  get #hasDueJobs(): boolean {
+    return this.#jobs.size > 0 && !this.#isBackingOff
+  }
+
   readonly #onAccepted = (): void => {
     this.#hasAccepted = true
     this.#awaitEndOfTurn()
@@ -64,9 +96,9 @@ export class BackgroundWork {
     this.isAccepting = this.#hasAccepted
     this.#hasAccepted = false
     try {
-      if (this.#jobs.size > 0) this.#runOrYield()
+      if (this.#hasDueJobs) this.#runOrYield()
     } finally {
-      if (this.isAccepting || this.#jobs.size > 0) this.#awaitEndOfTurn()
+      if (this.isAccepting || this.#hasDueJobs) this.#awaitEndOfTurn()
     }
   }
 

@@ -106,6 +106,16 @@ test('pods that leave together end one after the other, even if they have few co
   expect(ended()).toBe(12)
 })
 
+test('30 pods that leave together take turns without fast limits, and their quotas do not wait', () => {
+  const { cluster, forgotten } = fleet(36, 300)
+  const leavers = cluster.ids.slice(6)
+  for (const id of leavers) cluster.node(id).leave(cluster.nowMs)
+  cluster.advance(1_000)
+  expect(leavers.filter((id) => cluster.node(id).replica.handOver.isComplete)).toEqual([])
+  for (const id of leavers) cluster.kill(id)
+  expect(forgotten()).toBe(0)
+})
+
 test.each([0, 100, 300])(
   'no quota is forgotten if pods are killed while they drain, %i ms apart',
   (everyMs) => {

@@ -54,3 +54,28 @@ test('a tick comes after the messages of its turn', async () => {
   await nextTurn()
   expect(order).toEqual(['messages', 'tick'])
 })
+
+test.each([
+  { waitedMs: 0, pauseMs: 0 },
+  { waitedMs: 100, pauseMs: 150 },
+  { waitedMs: 500, pauseMs: 400 },
+  { waitedMs: 2_000, pauseMs: 0 },
+])('after $waitedMs ms without the processor, jobs pause $pauseMs ms on average', async (row) => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  vi.spyOn(Math, 'random').mockReturnValue(0.5)
+  vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 300_000, system: 0 })
+  onTestFinished(() => void vi.useRealTimers().restoreAllMocks())
+  let nowMs = 0
+  const background = new BackgroundWork(() => nowMs)
+  background.backOffAfter(() => {
+    nowMs += 300 + row.waitedMs
+  })
+  const tick = vi.fn()
+  background.schedule('tick', tick)
+  let pausedMs = 0
+  for (await nextTurn(); tick.mock.calls.length === 0; await nextTurn()) {
+    vi.advanceTimersByTime(10)
+    pausedMs += 10
+  }
+  expect(pausedMs).toBe(row.pauseMs)
+})

@@ -31,9 +31,7 @@ beforeEach(() => {
   vi.useFakeTimers({ now: 0 })
   vi.spyOn(Math, 'random').mockReturnValue(0.5)
   errors.length = 0
-  redial = new RedialLoop(
-    (error) => errors.push(error),
-  )
+  redial = new RedialLoop((error) => errors.push(error))
 })
 
 afterEach(() => {

@@ -3,7 +3,10 @@ import { connect } from 'node:net'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { parsePeerAddress } from '../../../../cluster/libp2p/discovery/peer-address.ts'
 import { DirectHandshake, readBytes } from '../../../../cluster/libp2p/link/direct-handshake.ts'
-import { RATIONED_TARGETS_MIN, RELINK_PAUSE_MS_MAX } from '../../../../cluster/libp2p/resource-limits.ts'
+import {
+  RATIONED_TARGETS_MIN,
+  RELINK_PAUSE_MS_MAX,
+} from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
 import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
@@ -66,7 +69,7 @@ test('two nodes that dial each other keep one link, which also carries their fir
 test('a busy node that loses many links at once opens them again with pauses', async () => {
   const node = await start('node')
   const peers: Node[] = []
-  while (peers.length < RATIONED_TARGETS_MIN + 2) peers.push(await start(`peer ${peers.length}`))
+  while (peers.length < RATIONED_TARGETS_MIN + 3) peers.push(await start(`peer ${peers.length}`))
   const linkUps = () => node.heard.linkEvents.filter((event) => event.startsWith('linked')).length
   for (const peer of peers) dial(node, peer)
   await until('all are linked', () => linkUps() === peers.length, 10_000)
@@ -76,7 +79,7 @@ test('a busy node that loses many links at once opens them again with pauses', a
   busy.mockImplementation(() => ({ active: 1_000 * readings++, idle: 0, utilization: 1 }))
   onTestFinished(() => busy.mockRestore())
   const lostMs = performance.now()
-  for (const { transport } of peers) {
+  for (const { transport } of peers.slice(1)) {
     transport.disconnect(node.transport.self, 'split')
     node.transport.disconnect(transport.self, 'split')
   }
