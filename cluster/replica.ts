@@ -10,6 +10,7 @@ import { Heartbeats } from './gossip/heartbeats.ts'
 import { HandOver } from './hand-over/hand-over.ts'
 import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import { KeyFetch } from './hand-over/key-fetch.ts'
+import { handsOverAll } from './hand-over/peers-of-leaver.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
 import { ClusterMode } from './membership/cluster-mode.ts'
@@ -557,7 +558,8 @@ export class Replica {
     const lateMs = nowMs - this.#tickSchedule.dueMs
     const stallMs = this.#tickSchedule.recordActivity(nowMs)
     if (stallMs > STALL_MS) this.#compensateStall(stallMs, lateMs, nowMs)
-    if (stallMs > RESYNC_AFTER_STALL_MS) this.#resync(stallMs, nowMs)
+    if (stallMs > RESYNC_AFTER_STALL_MS && !handsOverAll(this.membership))
+      this.#resync(stallMs, nowMs)
   }
 
   /** Gets the counts of peers before this node decides again: others may have decided its keys meanwhile. */

@@ -147,8 +147,9 @@ export class Driver implements LimiterBackend {
       this.core.leave(this.timeMs())
       this.#flushEffects()
     }
-    if (this.core.replica.membership.linkCount < HAND_OVERS_AT_ONCE_MAX) transfer()
-    else this.#background.backOffAfter(transfer)
+    const { linkCount } = this.core.replica.membership
+    if (linkCount < HAND_OVERS_AT_ONCE_MAX) transfer()
+    else this.#background.backOffAfter(transfer, linkCount)
   }
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */

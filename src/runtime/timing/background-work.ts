@@ -8,9 +8,9 @@ const YIELD_FACTOR = 10
 /** Longer: peers miss the heartbeats of this node. */
 const YIELD_MS_MAX = 400
 /** See `backOffAfter`. Longer: a node that is killed early has handed over fewer counts. */
-const BACK_OFF_FACTOR = 3
-/** Including the work itself. */
-const BACK_OFF_MS_MAX = 1_600
+const BACK_OFF_FACTOR = 8
+const BACK_OFF_MS_PER_NODE = 30
+const BACK_OFF_MS_MAX = 3_000
 
 /** In the order in which they run: a tick must not take unread messages for silence. */
 const JOBS = ['messages', 'tick'] as const
@@ -56,16 +56,20 @@ export class BackgroundWork {
   }
 
   /**
-   * Runs work that many nodes do at the same moment. If it had to wait for the processor, these nodes fill a
+   * Runs work that so many nodes may do at the same moment. If it had to wait for the processor, these nodes fill a
    * machine. The jobs then pause for a random time, so that they do not all continue together.
    */
-  backOffAfter(work: () => void): void {
+  backOffAfter(work: () => void, nodes: number): void {
     const [startMs, usedBefore] = [this.#nowMs(), process.cpuUsage()]
     work()
     const { user, system } = process.cpuUsage(usedBefore)
     const endMs = this.#nowMs()
     const waitedMs = endMs - startMs - (user + system) / 1_000
-    const pauseMsMax = Math.min(startMs + BACK_OFF_MS_MAX - endMs, BACK_OFF_FACTOR * waitedMs)
+    const pauseMsMax = Math.min(
+      BACK_OFF_MS_MAX,
+      BACK_OFF_MS_PER_NODE * nodes,
+      BACK_OFF_FACTOR * waitedMs,
+    )
     if (pauseMsMax < STALL_MS) return
     this.#yieldsSinceMs ??= endMs
     this.#isBackingOff = true

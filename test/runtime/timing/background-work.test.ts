@@ -56,11 +56,11 @@ test('a tick comes after the messages of its turn', async () => {
 })
 
 test.each([
-  { waitedMs: 0, pauseMs: 0 },
-  { waitedMs: 100, pauseMs: 150 },
-  { waitedMs: 500, pauseMs: 400 },
-  { waitedMs: 2_000, pauseMs: 0 },
-])('after $waitedMs ms without the processor, jobs pause $pauseMs ms on average', async (row) => {
+  { nodes: 100, waitedMs: 0, pauseMs: 0 },
+  { nodes: 100, waitedMs: 100, pauseMs: 400 },
+  { nodes: 30, waitedMs: 500, pauseMs: 450 },
+  { nodes: 300, waitedMs: 500, pauseMs: 1_500 },
+])('$nodes nodes that have waited $waitedMs ms pause $pauseMs ms on average', async (row) => {
   vi.useFakeTimers({ toFake: ['setTimeout'] })
   vi.spyOn(Math, 'random').mockReturnValue(0.5)
   vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 300_000, system: 0 })
@@ -69,7 +69,7 @@ test.each([
   const background = new BackgroundWork(() => nowMs)
   background.backOffAfter(() => {
     nowMs += 300 + row.waitedMs
-  })
+  }, row.nodes)
   const tick = vi.fn()
   background.schedule('tick', tick)
   let pausedMs = 0

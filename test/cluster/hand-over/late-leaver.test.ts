@@ -17,3 +17,20 @@ test('a check counts once if its owner reads it late, and has left by then', () 
   cluster.advance(2_000)
   expect(cluster.check(n1, { key, cost: 0 })).toMatchObject({ remaining: 9 })
 })
+
+test('a leaver that has paused starts no comparison', () => {
+  const cluster = settledCluster({ nodes: 10, rules: [RULE] })
+  cluster.advance(6_000)
+  cluster.node(n2).leave(cluster.nowMs)
+  cluster.pump()
+  cluster.stop(n2)
+  cluster.advance(3_000)
+  const types = new Set<string>()
+  cluster.onEffects = (from, messages) => {
+    if (from === n2) for (const { message } of messages) types.add(message.type)
+  }
+  cluster.resume(n2).catchUp()
+  cluster.advance(3_000)
+  expect(types).toContain('hand-over-sent')
+  expect(types).not.toContain('digest')
+})
