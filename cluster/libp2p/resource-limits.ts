@@ -67,7 +67,7 @@ export const REDIAL_MS_MAX = 5_000
 export const REDIALS_PER_S = 1
 export const RATIONED_TARGETS_MIN = 5
 /**
- * A node that has lost as many links pauses after each new handshake, for this many times the time that
+ * A node that has lost `RATIONED_TARGETS_MIN` links pauses after each handshake, this many times as long as
  * the process was busy during it. So links open quickly on an idle machine, and slowly on a full one.
  */
 export const RELINK_PAUSE_FACTOR = 20

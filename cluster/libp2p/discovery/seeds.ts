@@ -42,7 +42,7 @@ export interface SeedsDependencies {
   readonly refusalCheck: RefusalCheck
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
-  /** How to dial a seed with this many addresses, at the address of these members. */
+  /** How to dial an address that these members announce. `addresses`: how many its seed has. */
   readonly dialKind: (members: readonly NodeId[], addresses: number) => DialKind
   readonly isLinked: (peer: NodeId) => boolean
   /** Whether there is a connection, whose link may open later. */

@@ -56,8 +56,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Runs work that so many nodes may do at the same moment. If it had to wait for the processor, these nodes fill a
-   * machine. The jobs then pause for a random time, so that they do not all continue together.
+   * Runs work that up to `nodes` other nodes do at the same moment. If it has to wait for the processor, they
+   * probably fill this machine. The jobs then pause for a random time, so that the nodes do not all continue together.
    */
   backOffAfter(work: () => void, nodes: number): void {
     const [startMs, usedBefore] = [this.#nowMs(), process.cpuUsage()]
