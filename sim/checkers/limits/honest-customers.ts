@@ -1,5 +1,5 @@
 import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
-import type { Admission } from '../../engine/admission-ledger.ts'
+import { type Admission, keyHashHex } from '../../engine/admission-ledger.ts'
 import { clockSpreadMs, type Experiment, hasQuotas } from '../../engine/experiment.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { isDraining, isSliding, opensOnFirstHit, ratePerMs } from '../model/meter.ts'
@@ -27,6 +27,8 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
       const uses = new Map<string, Use[]>()
       /** How long a forward has waited, by its node and the time at which it was sent. */
       const timeouts = new Map<string, number>()
+      /** Forwards without a reply, by receiver and sender, and then by id. The ledger sees only replies. */
+      const unanswered = new Map<string, Map<number, Use & { readonly key: string }>>()
       const ended = new Set<string>()
       const firstLimits = new Map<string, readonly LimitPolicy[]>()
       const onEntry = ({ key, atMs, cost, action = 'check', lease }: Admission) => {
@@ -38,7 +40,25 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
         onAdmission: onEntry,
         onLeaseIssued: onEntry,
         onAdjustment: onEntry,
+        onReceive(node, from, message) {
+          if (message.type !== 'forward') return
+          const checks = getOrCreate(unanswered, `${node} ${from}`, () => new Map())
+          for (const { id, action, cost, hashHi, hashLo } of message.checks)
+            if (action === 'check')
+              checks.set(id, { key: keyHashHex(hashHi, hashLo), atMs: world.nowMs, cost })
+        },
+        onSend(node, outbound) {
+          if (outbound.type !== 'send' || outbound.message.type !== 'reply') return
+          const checks = unanswered.get(`${node} ${outbound.to}`)
+          for (const { id } of outbound.message.decisions) checks?.delete(id)
+        },
         onEvent(node, event) {
+          if (event.type === 'link' && !event.up) {
+            // The node has decided the forwards of this turn, and their replies end with the link.
+            for (const use of unanswered.get(`${node} ${event.peer}`)?.values() ?? [])
+              if (world.nowMs - use.atMs < 1) getOrCreate(uses, use.key, () => []).push(use)
+            unanswered.delete(`${node} ${event.peer}`)
+          }
           if (event.type === 'forward_result' && event.result === 'timeout')
             timeouts.set(`${node} ${Math.floor(world.nowMs) - event.durationMs}`, event.durationMs)
         },
