@@ -65,11 +65,11 @@ test('two nodes that dial each other keep one link, which also carries their fir
   )
 })
 
-// After a split, a node learns within moments of all links that only its peers have closed.
-test('a busy node that loses many links at once opens them again with pauses', async () => {
+/** Returns how long a busy node needs until it has two of them again. */
+async function loseLinks(count: number): Promise<number> {
   const node = await start('node')
   const peers: Node[] = []
-  while (peers.length < RATIONED_TARGETS_MIN + 3) peers.push(await start(`peer ${peers.length}`))
+  while (peers.length < count + 1) peers.push(await start(`peer ${peers.length}`))
   const linkUps = () => node.heard.linkEvents.filter((event) => event.startsWith('linked')).length
   for (const peer of peers) dial(node, peer)
   await until('all are linked', () => linkUps() === peers.length, 10_000)
@@ -84,7 +84,16 @@ test('a busy node that loses many links at once opens them again with pauses', a
     node.transport.disconnect(transport.self, 'split')
   }
   await until('two are linked again', () => linkUps() >= peers.length + 2, 10_000)
-  expect(performance.now() - lostMs).toBeGreaterThan(RELINK_PAUSE_MS_MAX)
+  return performance.now() - lostMs
+}
+
+// After a split, a node learns within moments of all links that only its peers have closed.
+test('a busy node that loses many links at once opens them again with pauses', async () => {
+  expect(await loseLinks(RATIONED_TARGETS_MIN + 2)).toBeGreaterThan(RELINK_PAUSE_MS_MAX)
+}, 30_000)
+
+test('a busy node that loses a few links opens them again without pauses', async () => {
+  expect(await loseLinks(RATIONED_TARGETS_MIN - 1)).toBeLessThan(RELINK_PAUSE_MS_MAX)
 }, 30_000)
 
 test('a node links a peer that has the secret and signs this session', async () => {
