@@ -1,8 +1,9 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
+import { leavingPeers } from '../../cluster/hand-over/peers-of-leaver.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
-import { HAND_OVER_MS_MAX, HAND_OVERS_AT_ONCE_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
+import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/resource-limits.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -31,6 +32,7 @@ import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
 import { EventLoopLag } from './timing/event-loop-lag.ts'
 import { FlushScheduler } from './timing/flush-scheduler.ts'
+import { LeaverBackOff } from './timing/leaver-back-off.ts'
 import { TickTimer } from './timing/tick-timer.ts'
 
 export interface DriverDependencies {
@@ -81,6 +83,7 @@ export class Driver implements LimiterBackend {
     () => this.#isCalm(),
   )
   readonly #background = new BackgroundWork()
+  readonly #backOff = new LeaverBackOff(this.#background)
   readonly #inbox = new Inbox((from, frame) => this.#deliver(from, frame), this.#background)
   readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs), this.#background)
   #phase: 'created' | 'started' | 'stopped' = 'created'
@@ -143,13 +146,17 @@ export class Driver implements LimiterBackend {
 
   /** Transfers all keys to other nodes. This node still answers checks, and forwards them. */
   leave(): void {
+    // A leaver ignores the hand-overs of others, and the sender of a waiting one may have been killed since.
+    for (const peer of this.#inbox.sendersOf('repair')) this.#inbox.flush(peer)
     const transfer = () => {
       this.core.leave(this.timeMs())
       this.#flushEffects()
     }
-    const { linkCount } = this.core.replica.membership
-    if (linkCount < HAND_OVERS_AT_ONCE_MAX) transfer()
-    else this.#background.backOffAfter(transfer, linkCount)
+    const { membership } = this.core.replica
+    // The transfers of most other leavers still wait in the inbox.
+    const countLeavers = () =>
+      new Set([...leavingPeers(membership), ...this.#inbox.sendersOf('ownership-transfer')]).size
+    this.#backOff.after(transfer, membership.linkCount, countLeavers)
   }
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
@@ -171,6 +178,7 @@ export class Driver implements LimiterBackend {
   /** Decides all waiting checks here and stops. */
   stop(): void {
     this.#tickTimer.stop()
+    this.#backOff.stop()
     this.#background.stop()
     this.#inbox.flushAll()
     this.#phase = 'stopped'

@@ -1,5 +1,6 @@
 import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { pushedCounts } from '../../cluster/anti-entropy/push.ts'
 import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
 import {
@@ -12,7 +13,8 @@ import {
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
-import { incarnationAt } from '../../crdt/node-id.ts'
+import { NO_COUNTS } from '../../crdt/counts.ts'
+import { incarnationAt, type NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/loading/load.ts'
 import { Checks } from '../../src/runtime/checks/checks.ts'
@@ -62,7 +64,7 @@ function withSilentPeer() {
   let key = 0
   while (node.replica.membership.placement.owner(state?.hash(`${key}`).hi ?? 0) !== n2) key += 1
   const receive = (message: Message) => listener?.onFrame(n2, encodeMessage(message))
-  return { driver, metrics, receive, request: { rule: 'demo', key: `${key}`, cost: 1 } }
+  return { driver, metrics, receive, listener, request: { rule: 'demo', key: `${key}`, cost: 1 } }
 }
 
 test('a rule that only other nodes may have is not called unknown', () => {
@@ -124,6 +126,69 @@ test('many checks end the rest of a node, so that an overload is noticed soon', 
   }
   driver.stop()
 })
+
+function amongHundredNodes() {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers().restoreAllMocks())
+  const { driver, receive, listener } = withSilentPeer()
+  onTestFinished(() => driver.stop())
+  const peers = Array.from({ length: 98 }, (_, at) => `pod-${at}` as NodeId)
+  const incarnation = incarnationAt(Date.now(), 2)
+  for (const peer of peers) {
+    listener?.onLinkUp(peer, PROTOCOL_VERSION)
+    const members = [memberRecord(peer, 'active', { incarnation })]
+    receive({ type: 'membership-sync', view: 1, members })
+  }
+  vi.advanceTimersByTime(100)
+  return { driver, listener, receive, peers, incarnation }
+}
+
+test('a node merges the counts that wait for it before it leaves', () => {
+  const { driver, receive } = amongHundredNodes()
+  const seen: string[] = []
+  vi.spyOn(driver.core, 'receive').mockImplementation((_from, { type }) => {
+    seen.push(`${type} while ${driver.core.replica.membership.self.state}`)
+  })
+  const { state } = driver.core.replica.membership.self
+  receive(pushedCounts(NO_COUNTS))
+  expect(seen).toEqual([])
+  driver.leave()
+  expect(seen).toEqual([`repair while ${state}`])
+})
+
+test.each([
+  { leavers: 0, waitedMs: 500, pauseMs: 50 },
+  { leavers: 25, waitedMs: 500, pauseMs: 50 },
+  { leavers: 40, waitedMs: 500, pauseMs: 900 },
+  { leavers: 74, waitedMs: 500, pauseMs: 1_500 },
+  { leavers: 74, waitedMs: 100, pauseMs: 400 },
+  { leavers: 74, waitedMs: 0, pauseMs: 0 },
+])(
+  'a leaver that waits $waitedMs ms for the processor beside $leavers others pauses $pauseMs ms on average',
+  ({ leavers, waitedMs, pauseMs }) => {
+    const { driver, listener, peers, incarnation } = amongHundredNodes()
+    vi.spyOn(Math, 'random').mockReturnValue(0.5)
+    vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 0, system: 0 })
+    const startMs = performance.now()
+    vi.spyOn(performance, 'now').mockReturnValueOnce(startMs - waitedMs)
+    driver.leave()
+    for (const peer of peers.slice(0, leavers)) {
+      const members = [memberRecord(peer, 'left', { incarnation })]
+      const frame = encodeMessage({
+        type: 'ownership-transfer',
+        counts: NO_COUNTS,
+        levels: [],
+        members,
+      })
+      listener?.onFrame(peer, frame)
+    }
+    const ticksMs: number[] = []
+    driver.onTick(() => ticksMs.push(performance.now() - startMs))
+    vi.advanceTimersByTime(2_000)
+    expect(ticksMs[0]).toBeGreaterThanOrEqual(pauseMs)
+    expect(ticksMs[0]).toBeLessThan(pauseMs + 50)
+  },
+)
 
 describe('a driver that stops', () => {
   test('answers every check that still waits for a peer, and every later one', async () => {

@@ -73,6 +73,12 @@ export class Inbox {
     this.#deliver(from, frame)
   }
 
+  /** The peers that have a waiting frame of this kind. */
+  sendersOf(kind: ReturnType<typeof peekKind>): NodeId[] {
+    const isOfKind = (frame: Uint8Array) => peekKind(frame) === kind
+    return [...this.#queues].filter(([, queue]) => queue.some(isOfKind)).map(([peer]) => peer)
+  }
+
   /** For a peer that is blocked. */
   discard(peer: NodeId): void {
     for (const frame of this.#queues.get(peer) ?? []) this.#bytes -= bytesOf(frame)

@@ -1,5 +1,4 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { STALL_MS } from '../../../cluster/resource-limits.ts'
 
 /** Node.js publishes each connection that a server of this process accepts. */
 const ACCEPTED = 'net.server.socket'
@@ -7,10 +6,6 @@ const ACCEPTED = 'net.server.socket'
 const YIELD_FACTOR = 10
 /** Longer: peers miss the heartbeats of this node. */
 const YIELD_MS_MAX = 400
-/** See `backOffAfter`. Longer: a node that is killed early has handed over fewer counts. */
-const BACK_OFF_FACTOR = 8
-const BACK_OFF_MS_PER_NODE = 30
-const BACK_OFF_MS_MAX = 3_000
 
 /** In the order in which they run: a tick must not take unread messages for silence. */
 const JOBS = ['messages', 'tick'] as const
@@ -29,12 +24,12 @@ export class BackgroundWork {
   #isScheduled = false
   #hasAccepted = false
   #yieldMsMax = 0
-  #isBackingOff = false
+  #isPaused = false
   /** The end of the first turn in which the waiting jobs could have run. That turn may be long by itself. */
   #yieldsSinceMs: number | undefined
   /** Whether the last turn has accepted a connection, so that further ones may wait. */
   isAccepting = false
-  /** For how long the running jobs have let clients go first, or have backed off. */
+  /** For how long the running jobs have let clients go first, or have paused. */
   yieldedMs = 0
 
   constructor(nowMs = () => performance.now()) {
@@ -55,34 +50,19 @@ export class BackgroundWork {
     this.#awaitEndOfTurn()
   }
 
-  /**
-   * Runs work that up to `nodes` other nodes do at the same moment. If it has to wait for the processor, they
-   * probably fill this machine. The jobs then pause for a random time, so that the nodes do not all continue together.
-   */
-  backOffAfter(work: () => void, nodes: number): void {
-    const [startMs, usedBefore] = [this.#nowMs(), process.cpuUsage()]
-    work()
-    const { user, system } = process.cpuUsage(usedBefore)
-    const endMs = this.#nowMs()
-    const waitedMs = endMs - startMs - (user + system) / 1_000
-    const pauseMsMax = Math.min(
-      BACK_OFF_MS_MAX,
-      BACK_OFF_MS_PER_NODE * nodes,
-      BACK_OFF_FACTOR * waitedMs,
-    )
-    if (pauseMsMax < STALL_MS) return
-    this.#yieldsSinceMs ??= endMs
-    this.#isBackingOff = true
-    setTimeout(this.#resume, Math.random() * pauseMsMax)
+  /** No job runs until `resume`. */
+  pause(): void {
+    this.#yieldsSinceMs ??= this.#nowMs()
+    this.#isPaused = true
   }
 
-  readonly #resume = (): void => {
-    this.#isBackingOff = false
+  resume(): void {
+    this.#isPaused = false
     this.#awaitEndOfTurn()
   }
 
   get #hasDueJobs(): boolean {
-    return this.#jobs.size > 0 && !this.#isBackingOff
+    return this.#jobs.size > 0 && !this.#isPaused
   }
 
   readonly #onAccepted = (): void => {

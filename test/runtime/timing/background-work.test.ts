@@ -55,27 +55,17 @@ test('a tick comes after the messages of its turn', async () => {
   expect(order).toEqual(['messages', 'tick'])
 })
 
-test.each([
-  { nodes: 100, waitedMs: 0, pauseMs: 0 },
-  { nodes: 100, waitedMs: 100, pauseMs: 400 },
-  { nodes: 30, waitedMs: 500, pauseMs: 450 },
-  { nodes: 300, waitedMs: 500, pauseMs: 1_500 },
-])('$nodes nodes that have waited $waitedMs ms pause $pauseMs ms on average', async (row) => {
-  vi.useFakeTimers({ toFake: ['setTimeout'] })
-  vi.spyOn(Math, 'random').mockReturnValue(0.5)
-  vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 300_000, system: 0 })
-  onTestFinished(() => void vi.useRealTimers().restoreAllMocks())
+test('jobs wait during a pause, which does not count as their delay', async () => {
   let nowMs = 0
   const background = new BackgroundWork(() => nowMs)
-  background.backOffAfter(() => {
-    nowMs += 300 + row.waitedMs
-  }, row.nodes)
   const tick = vi.fn()
+  background.pause()
   background.schedule('tick', tick)
-  let pausedMs = 0
-  for (await nextTurn(); tick.mock.calls.length === 0; await nextTurn()) {
-    vi.advanceTimersByTime(10)
-    pausedMs += 10
-  }
-  expect(pausedMs).toBe(row.pauseMs)
+  await nextTurn()
+  expect(tick).not.toHaveBeenCalled()
+  nowMs = 700
+  background.resume()
+  await nextTurn()
+  expect(tick).toHaveBeenCalledOnce()
+  expect(background.yieldedMs).toBe(700)
 })
