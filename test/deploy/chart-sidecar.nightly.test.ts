@@ -182,6 +182,7 @@ test('the example is a complete Deployment, whose autoscaler ignores the sidecar
   expect(replicas).toBeUndefined()
   expect(find('HorizontalPodAutoscaler').spec).toMatchObject({
     scaleTargetRef: { name: find('Deployment').metadata.name },
+    behavior: { scaleDown: { policies: [{ type: 'Percent', value: 10 }] } },
     metrics: [{ type: 'ContainerResource', containerResource: { container: application.name } }],
   })
   expect(sidecar.resources.requests).toEqual({ cpu: '100m', memory: '256Mi' })

@@ -6,6 +6,10 @@ spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ .Release.Name }} }
   minReplicas: {{ .Values.minReplicas }}
   maxReplicas: {{ .Values.maxReplicas }}
+  # By default all spare pods end at once. On full machines, their hand-overs would delay checks.
+  behavior:
+    scaleDown:
+      policies: [{ type: Percent, value: 10, periodSeconds: 15 }]
   metrics:
     # The type `Resource` would add the sidecar's request and usage to those of the application.
     - type: ContainerResource

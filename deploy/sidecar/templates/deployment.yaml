@@ -8,6 +8,9 @@ spec:
   # No `replicas`: each apply would undo the autoscaler's choice.
   selector:
     matchLabels: { app: {{ .Release.Name }} }
+  # Each new sidecar links with all others, so only a tenth of the pods start at a time.
+  strategy:
+    rollingUpdate: { maxSurge: 10%, maxUnavailable: 0 }
   template:
     metadata:
       labels:
