@@ -21,6 +21,7 @@ weir:
     limits: { memory: 512Mi }
   env:
     # For each rule. 256Mi hold about 100,000 keys in all: docs/operation/overload.md#sizing.
+    # A monthly quota needs room for three keys for each customer.
     WEIR_KEYS_MAX: 100000
   rules:
     version: 1

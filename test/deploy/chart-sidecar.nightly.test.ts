@@ -175,6 +175,13 @@ test('the example is a complete Deployment, whose autoscaler ignores the sidecar
   const applied = manifestsIn(
     execFileSync('sh', ['-ec', script, repository], { cwd, encoding: 'utf8', stdio: 'pipe' }),
   )
+  const misplaced = ['template', 'shop', 'deploy/sidecar', '--set', 'backups.enabled=true']
+  expect(() =>
+    execFileSync('node', [join(repository, 'scripts/helm.mjs'), ...misplaced], {
+      cwd,
+      stdio: 'pipe',
+    }),
+  ).toThrow('`weir.backups`')
   const find = (kind: string) =>
     applied.find((one) => one.kind === kind) ?? expect.unreachable(kind)
   const { replicas, template } = find('Deployment').spec

@@ -24,6 +24,6 @@ kind: PodDisruptionBudget
 metadata:
   name: {{ .Release.Name }}
 spec:
-  maxUnavailable: 25%
+  maxUnavailable: 10%
   selector:
     matchLabels: { app: {{ .Release.Name }} }

@@ -1,3 +1,8 @@
+{{- range list "backups" "rules" "sidecar" }}
+{{- if hasKey $.Values . }}
+{{- fail (printf "`%s` is a setting of Weir's chart, and has no effect here. Write `weir.%s`" . .) }}
+{{- end }}
+{{- end }}
 {{- /* Each field is inserted alone, so that you can add to it. Helm's `merge` does not join lists. */}}
 {{- $weir := (include "weir.sidecar" . | fromYaml).spec.template -}}
 apiVersion: apps/v1
