@@ -192,6 +192,7 @@ export const AnyCheckBody = Type.Unsafe<AnyCheck>({
 /** The header that says how long the client waits. */
 export const TIMEOUT_HEADER = 'weir-timeout-ms'
 export const TIMEOUT_MS_MAX = 999_999
+export const TIMEOUT_PATTERN = /^[1-9][0-9]{0,5}$/
 
 /** The header that asks the node to hold a check until its turn. Nodes of 0.3.0 ignore it. */
 export const WAIT_HEADER = 'weir-wait'
@@ -201,7 +202,7 @@ export const CHECK_ID_LENGTH_MAX = 64
 export const CheckHeaders = Type.Object({
   [TIMEOUT_HEADER]: Type.Optional(
     Type.String({
-      pattern: '^[1-9][0-9]{0,5}$',
+      pattern: TIMEOUT_PATTERN.source,
       description: `how long the client waits for the answer: a whole number of milliseconds from 1 to ${TIMEOUT_MS_MAX}`,
     }),
   ),

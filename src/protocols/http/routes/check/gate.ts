@@ -16,10 +16,12 @@ import { validatorOf } from '../../client-validators.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { sendStatusResponse } from '../answers/status-response.ts'
-import { GateQuery } from './check-schema.ts'
+import { GateQuery, TIMEOUT_HEADER, TIMEOUT_PATTERN } from './check-schema.ts'
 
 const DESCRIPTOR_PREFIX = 'descriptor.'
 const TOO_LARGE_DETAIL = `query: a check can have at most ${BODY_BYTES_MAX} bytes: send fewer or shorter descriptors`
+/** A proxy may pass on a client's header. With a shorter timeout, that client could make nodes skip a healthy owner. */
+const TIMEOUT_MS_MIN = 250
 
 export interface StatusRouteOptions {
   readonly checks: Checks
@@ -41,10 +43,18 @@ export function addGateRoute(app: FastifyInstance, { checks, headers }: StatusRo
       if (descriptor !== undefined && request.url.length > BODY_BYTES_MAX) {
         return sendProblem(reply, problem('body_too_large', TOO_LARGE_DETAIL))
       }
-      const outcome = checks.check(namedCheck(request, rule, key, parseCost(cost), descriptor))
+      const check = namedCheck(request, rule, key, parseCost(cost), descriptor, timeoutOf(request))
+      const outcome = checks.check(check)
       return sendStatusResponse(reply, outcome, { headers, allowedStatus: 204 })
     },
   })
+}
+
+/** An invalid header is ignored, because a proxy may admit a request whose check has failed. */
+function timeoutOf({ headers }: Pick<FastifyRequest, 'headers'>): number | undefined {
+  const text = headers[TIMEOUT_HEADER]
+  if (typeof text !== 'string' || !TIMEOUT_PATTERN.test(text)) return undefined
+  return Math.max(TIMEOUT_MS_MIN, Number(text))
 }
 
 /** Undefined if the query has no descriptors. */
@@ -62,6 +72,7 @@ export function namedCheck(
   key: string,
   cost: number | undefined,
   descriptor?: RuleCheck['descriptor'],
+  timeoutMs?: number,
 ): RuleCheck {
   const traceparent = traceparentOf(headers)
   const compare = otherDecisionOf(headers)
@@ -70,6 +81,7 @@ export function namedCheck(
     key: keyInQuery(url, key),
     cost,
     descriptor,
+    timeoutMs,
     traceparent,
     compare,
     priority: priorityIn(headers),

@@ -25,6 +25,21 @@ describe('the header Weir-Timeout-Ms', () => {
     expect(reserve).toHaveBeenCalledWith(expect.objectContaining({ timeoutMs: 20 }), undefined)
   })
 
+  test.each([
+    ['500', 500],
+    // A proxy may pass on the header of a client, who must not make the node skip the owner.
+    ['1', 250],
+    ['20ms', undefined],
+    ['1000000', undefined],
+  ])('of %s at the gate reaches the node as %s', async (timeout, timeoutMs) => {
+    const { data, node } = buildServers()
+    const check = vi.spyOn(node.driver, 'check')
+    const headers = { 'Weir-Timeout-Ms': timeout }
+    const reply = await data.inject({ url: `/v1/gate?rule=${RULE}&key=a`, headers })
+    expect(reply.statusCode).toBe(204)
+    expect(check.mock.calls.map(([request]) => request.timeoutMs)).toEqual([timeoutMs])
+  })
+
   test.each(['0', '-1', '1.5', '20ms', '1000000'])('cannot be %s', async (timeout) => {
     const { data } = buildServers()
     const reply = await postCheck(data, { rule: RULE, key: 'a' }, { 'Weir-Timeout-Ms': timeout })
