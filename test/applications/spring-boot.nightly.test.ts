@@ -117,7 +117,7 @@ test('each request counts once under its plan', { timeout }, async () => {
   await expect.poll(log).toContain('invalid_key')
   expect(await runs()).toBe(2)
 
-  const team = { id: 'acme', plan: 'team', since: '2026-01-17T09:30:00+01:00' }
+  const team = { id: 'acme', plan: 'TEAM', since: '2026-01-17T09:30:00+01:00[Europe/Berlin]' }
   const seen = []
   for (const path of ['async', 'forward', 'throw', 'hello']) {
     const { status, headers } = await send(`/api/${path}`, team)
@@ -145,9 +145,9 @@ test('the interceptor moves past failing nodes, and can fail closed', { timeout 
   const nodes = [...faulty, first.url, `${second.url}/`]
   const { send, runs, threeStatuses } = await startApplication(nodes, '--weir.fail-open=false')
 
-  expect(await threeStatuses({ id: 'ada', plan: 'team' })).toEqual([200, 200, 200])
+  expect(await threeStatuses({ id: 'ada', plan: 'TEAM' })).toEqual([200, 200, 200])
   await stopProcess(first.process, 'SIGTERM')
-  expect(await threeStatuses({ id: 'bob', plan: 'free' })).toEqual([200, 200, 429])
+  expect(await threeStatuses({ id: 'bob', plan: 'FREE' })).toEqual([200, 200, 429])
   expect(asked).toEqual(['silent', 503, 429, 200])
 
   await stopProcess(second.process, 'SIGKILL')

@@ -8,9 +8,9 @@ import { daysInMonth, firstDayOf } from './months.ts'
  */
 export const OF_ZONE = 1
 
-/** What billing systems and databases print: ISO 8601, also with a space for the `T`. */
+/** What billing systems and databases print: ISO 8601, also with a space for the `T`. Java adds the zone in brackets. */
 const DATE_AND_TIME =
-  /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)? ?(?:(Z|UTC)|([+-])(\d\d)(?::?(\d\d))?)?)?$/i
+  /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)? ?(?:(?:(Z|UTC)|([+-])(\d\d)(?::?(\d\d))?)(?:\[[\w/+:-]{1,64}\])?)?)?$/i
 /** Seconds or milliseconds since 1970. Eight digits would be a date without hyphens. */
 const UNIX_TIME = /^(?:(\d{9,10})(?:\.\d+)?|(\d{9,10})\d{3})$/
 /** Ten digits are left out, because they are also the seconds of the coming years. */

@@ -1,4 +1,5 @@
 import jakarta.servlet.Filter;
+import java.time.ZonedDateTime;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.springframework.boot.SpringApplication;
@@ -7,7 +8,13 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.servlet.ModelAndView;
 
-record Customer(String id, String plan, String since) {}
+enum Plan { FREE, TEAM }
+
+record Customer(String id, Plan plan, ZonedDateTime since) {
+    static Customer of(String id, String plan, String since) {
+        return new Customer(id, plan == null ? null : Plan.valueOf(plan), since == null ? null : ZonedDateTime.parse(since));
+    }
+}
 
 @SpringBootApplication
 @RestController
@@ -25,7 +32,7 @@ public class Application {
         return (request, response, chain) -> {
             var id = request.getParameter("id");
             if (id != null)
-                request.setAttribute("customer", new Customer(id, request.getParameter("plan"), request.getParameter("since")));
+                request.setAttribute("customer", Customer.of(id, request.getParameter("plan"), request.getParameter("since")));
             chain.doFilter(request, response);
         };
     }
