@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
-import { examplesOf } from '../../support/manual/page-examples.ts'
+import { example, examplesOf } from '../../support/manual/page-examples.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'weir-simulations-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -13,6 +13,15 @@ function weir(line: string): string {
   const words = [WEIR_COMMAND, ...line.trim().split(' ')]
   return execFileSync(process.execPath, words, { cwd: folder, encoding: 'utf8', stdio: 'pipe' })
 }
+
+test('the rule of the README has no warning, and both of its simulations write charts', () => {
+  writeFileSync(join(folder, 'api.yaml'), example('README.md', 'yaml'))
+  weir('rules check --strict api.yaml')
+  for (const line of example('README.md', 'sh', 'weir sim').trim().split('\n'))
+    weir(line.replace(/^npx weir /, ''))
+  for (const report of ['split', 'gossip'])
+    expect(existsSync(join(folder, report, 'index.html'))).toBe(true)
+}, 300_000)
 
 test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
   const page = 'docs/tasks/simulations.md'
