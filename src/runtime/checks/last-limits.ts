@@ -5,7 +5,6 @@ import { policiesOf } from '../../core/limiter/limit.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
 import { parseCalendarName } from '../../rules/values/calendar-unit.ts'
-import { renderDuration } from '../../rules/values/duration.ts'
 import { type ClusterQueries, defineQuery } from '../cluster/cluster-queries.ts'
 import { isText, listOf, orNull, withFields } from '../cluster/node-reports.ts'
 import type { Driver } from '../driver.ts'
@@ -89,11 +88,15 @@ export class LastLimits {
   }
 }
 
-/** The slices of a table show the period of its limits, but neither their size nor their algorithm. */
+/** Counts name their calendar. Other periods are only estimated from the slices, so they are not shown. */
 function useInWords({ store, row }: TableRow, nowMs: number): string[] {
-  return store.limits.map(({ policy, calendar, tokenUnits }, index) => {
+  const ofCalendars: string[] = []
+  const recent: number[] = []
+  for (const [index, { calendar, tokenUnits }] of store.limits.entries()) {
     const used = Math.ceil(store.replicatedLevel(row, index, nowMs) / tokenUnits)
-    if (calendar) return `${used} used this ${parseCalendarName(calendar.name).unit}`
-    return `${used} used within ${renderDuration(1_000 * Math.ceil(policy.rate.periodMs / 1_000))}`
-  })
+    if (calendar) ofCalendars.push(`${used} used this ${parseCalendarName(calendar.name).unit}`)
+    else recent.push(used)
+  }
+  if (recent.length === 0) return ofCalendars
+  return [`${Math.max(...recent)} used recently`, ...ofCalendars]
 }

@@ -216,3 +216,10 @@ test('explain says long waits in words', async () => {
   await node.check({ rule: 'api', key: 'acme' })
   expect(await weir('explain')).toContain('for another 1 hour 1 minute\n')
 })
+
+test('explain names no period that it only knows from the counts', async () => {
+  const before = await start(OF_REQUESTS)
+  await before.node.check({ rule: 'api', key: 'acme', cost: 5, limits: [{ rate: '50/d' }] })
+  const { weir } = await restart(before)
+  expect(await weir('explain')).toContain('  5 used recently\n')
+})
