@@ -6,6 +6,7 @@ import { registerRolloutMetrics } from '../telemetry/metrics/rollout-metrics.ts'
 import type { Recorders } from '../telemetry/open-recorders.ts'
 import { AdaptiveLimits } from './adaptive/adaptive-limits.ts'
 import { Backups } from './backups/backups.ts'
+import { waitUntilApplied } from './backups/member-survey.ts'
 import { changedKeysOfTiers } from './managed/changed-keys.ts'
 import { convertEntries } from './managed/converted-entries.ts'
 import { parseEntry } from './managed/limit-entry.ts'
@@ -64,6 +65,7 @@ export async function openControl(
     path: options.limitsFile,
     joinsCluster,
     idSecret: { name: ids.secretName, convert: (former) => convertEntries(former, file, ids) },
+    waitUntilApplied: (members, timeoutMs) => waitUntilApplied(queries, members, timeoutMs),
   })
   store.start(() => driver.flushSoon())
   driver.onClusterEvent((event) => store.onClusterEvent(event))

@@ -44,6 +44,18 @@ const STATE = defineQuery({
   timeoutMs: ANSWER_MS,
 })
 
+/**
+ * Waits until these members enforce all limits that they have received. Returns the names of those that
+ * do not in time. It asks for their state, because release 0.6.0 answers that question too.
+ */
+export async function waitUntilApplied(
+  queries: Runtime['queries'],
+  members: readonly NodeId[],
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  return (await queries.ask({ ...STATE, timeoutMs }, { isAfterRestore: false }, members)).missing
+}
+
 /** All members of one ring. This node is the first. */
 export interface Survey {
   readonly view: number

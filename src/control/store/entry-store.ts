@@ -23,7 +23,7 @@ export interface EntryStore {
   readonly historyStartMs: number
   /**
    * Writes and replicates. Resolves when this node has stored the writes and, in a cluster, one
-   * more member has them. With `waitForAll` it waits for all members. After `timeoutMs` it resolves
+   * more member has them. With `waitForAll` all members must apply them. After `timeoutMs` it resolves
    * in any case, and the answer says which members have not confirmed. Changes whose `replaces` is
    * no longer current are not made.
    *

@@ -3,7 +3,7 @@ import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import type { Replica } from '../../../cluster/replica.ts'
 import { DataFile } from '../../base/data-file.ts'
 import { EntryLog, type IdSecret } from './entry-log.ts'
-import { ReplicatedEntryStore } from './replicated-entry-store.ts'
+import { ReplicatedEntryStore, type WaitUntilApplied } from './replicated-entry-store.ts'
 
 export interface EntryStoreOptions {
   readonly replica: Replica
@@ -15,13 +15,14 @@ export interface EntryStoreOptions {
   /** Whether there are other nodes, which may have removed entries while this one was away. */
   readonly joinsCluster: boolean
   readonly idSecret: IdSecret
+  readonly waitUntilApplied?: WaitUntilApplied
 }
 
 /** Creates the entry store of a node, with the entries of its last run. */
 export async function openEntryStore(options: EntryStoreOptions): Promise<ReplicatedEntryStore> {
-  const { replica, nowMs, log, path } = options
+  const { replica, nowMs, log, path, waitUntilApplied } = options
   const entryLog = path === undefined ? undefined : await openEntryLog(path, options)
-  return new ReplicatedEntryStore({ replica, nowMs, log, entryLog })
+  return new ReplicatedEntryStore({ replica, nowMs, log, entryLog, waitUntilApplied })
 }
 
 async function openEntryLog(

@@ -31,6 +31,8 @@ const TURN_CHANGES = 250
 const WRITE_CHANGES_MAX = 10_000
 /** Default time to wait for the acknowledgements of other members. */
 export const ENTRY_ACKNOWLEDGE_MS = 5_000
+/** Members get this long to apply a write, even if a silent member has used up the timeout. */
+const APPLY_MS_MIN = 250
 
 export interface ReplicatedEntryStoreDependencies {
   readonly replica: Pick<Replica, 'entries' | 'membership' | 'peerMetadata'>
@@ -38,7 +40,14 @@ export interface ReplicatedEntryStoreDependencies {
   readonly log: Logger
   /** Absent: the entries are lost when all nodes stop. */
   readonly entryLog: EntryLog | undefined
+  readonly waitUntilApplied?: WaitUntilApplied | undefined
 }
+
+/** Resolves to the names of the members that have not put their received writes in force in time. */
+export type WaitUntilApplied = (
+  members: readonly NodeId[],
+  timeoutMs: number,
+) => Promise<readonly string[]>
 
 type DescribedChange = ConditionalChange & ChangeDescription
 
@@ -132,11 +141,14 @@ export class ReplicatedEntryStore implements EntryStore {
   ): Promise<Acknowledgement> {
     const submitted = this.#validate(changes, about)
     const { writes, sequences, error } = await this.#submitInChunks(submitted, options)
+    const endMs = performance.now() + (options.timeoutMs ?? ENTRY_ACKNOWLEDGE_MS)
     try {
       const isReplicated = await this.#waitForPeers(sequences, options)
       this.#unconfirmed.end(writes, isReplicated)
       if (error !== undefined) throw error
-      return { writes, missing: this.#membersWithout(sequences, options), isReplicated }
+      const missing = this.#membersWithout(sequences, options)
+      if (options.waitForAll) missing.push(...(await this.#waitUntilApplied(sequences, endMs)))
+      return { writes, missing, isReplicated }
     } finally {
       this.#replication.release(sequences)
     }
@@ -373,6 +385,16 @@ export class ReplicatedEntryStore implements EntryStore {
       this.#waiting.add(check)
     })
     return isReplicated()
+  }
+
+  /** A member confirms a write on receipt, but builds new rules later. Returns the late members. */
+  async #waitUntilApplied(sequences: readonly number[], endMs: number): Promise<readonly string[]> {
+    const { waitUntilApplied } = this.#dependencies
+    if (waitUntilApplied === undefined || sequences.length === 0) return []
+    const members = this.#otherMembers()
+      .map(({ id }) => id)
+      .filter((id) => this.#has(id, sequences))
+    return waitUntilApplied(members, Math.max(APPLY_MS_MIN, endMs - performance.now()))
   }
 
   /** Whether all members that are not dead have the writes. */
