@@ -27,7 +27,7 @@ export interface ClientOptions extends CommonClientOptions {
   readonly tls?: ClientTls
 }
 
-const CLIENT_OPTIONS: OptionSpec<ClientOptions> = {
+export const CLIENT_OPTIONS: OptionSpec<ClientOptions> = {
   url: ENDPOINT_FORMAT,
   ...COMMON_OPTIONS,
   tls: undefined,

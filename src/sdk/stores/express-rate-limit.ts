@@ -77,7 +77,7 @@ export class WeirStore {
     return this.#refund(key, HITS_MAX)
   }
 
-  /** Closes the connections, unless the client belongs to the application. */
+  /** Closes the connections, unless the application or another store uses them. */
   shutdown(): Promise<void> {
     return this.#client.close()
   }

@@ -82,7 +82,7 @@ export class WeirThrottlerStorage {
     return { totalHits: limit + 1, timeToExpire, isBlocked: true, timeToBlockExpire }
   }
 
-  /** NestJS calls it. It closes the connections, unless the client belongs to the application. */
+  /** NestJS calls it. It closes the connections, unless the application or another store uses them. */
   onApplicationShutdown(): Promise<void> {
     return this.#client.close()
   }

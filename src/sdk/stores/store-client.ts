@@ -1,11 +1,12 @@
 import { assertOptions } from '../../base/options/assert-options.ts'
 import type { Decided, NodeAnswer } from '../client/answer.ts'
 import type { Check, JointClient, Step, StepsCheck } from '../client/client.ts'
-import { type ClientOptions, createClient } from '../client/create-client.ts'
+import type { ClientOptions } from '../client/create-client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import { reportUnlogged } from '../guard/reports.ts'
 import { publicError } from '../middleware/public-error.ts'
 import { Warnings } from '../middleware/warnings.ts'
+import { PooledClient } from './client-pool.ts'
 
 /** Where a store counts. */
 export interface CounterNames {
@@ -69,7 +70,23 @@ interface OwnCount {
   readonly isFromNode: boolean
 }
 
-/** The keys that a store counts itself. A further one replaces the oldest. */
+/** Stores with the same client and rule share this, so it outlasts a store that serves one request. */
+interface RuleState {
+  /** The running changes by key. The deadline of the client ends each one. */
+  readonly changes: Map<string, Promise<unknown>>
+  readonly ownCounts: Map<string, OwnCount>
+}
+
+const ruleStates = new WeakMap<object, Map<string, RuleState>>()
+
+function ruleStateOf(client: object, rule: string): RuleState {
+  const states = ruleStates.get(client) ?? new Map<string, RuleState>()
+  const state = states.get(rule) ?? { changes: new Map(), ownCounts: new Map() }
+  ruleStates.set(client, states.set(rule, state))
+  return state
+}
+
+/** The most keys in `ownCounts`. A further one replaces the oldest. */
 const OWN_COUNTS_MAX = 10_000
 
 /** All stores of a process report a problem once a minute. */
@@ -95,11 +112,9 @@ class UnavailableError extends Error {
 /** What the stores need of a client: their rule, errors in place of failures, and an order of calls. */
 export class StoreClient {
   readonly rule: string
-  readonly #client: SharedClient['client']
-  readonly #ownClient: JointClient | undefined
-  /** The running changes by key. The deadline of the client ends each one. */
-  readonly #changes = new Map<string, Promise<unknown>>()
-  readonly #ownCounts = new Map<string, OwnCount>()
+  readonly #source: SharedClient | PooledClient
+  readonly #changes: RuleState['changes']
+  readonly #ownCounts: RuleState['ownCounts']
 
   /** @throws Error for an invalid option. `store` names what the options belong to. */
   constructor(store: string, options: CounterNames & (SharedClient | ClientOptions)) {
@@ -108,11 +123,17 @@ export class StoreClient {
     if ('client' in source) {
       if ('url' in source) throw new Error(`${store}: set either "client" or "url", not both`)
       assertOptions(store, source, { client: 'set the result of createClient' })
-      this.#client = source.client
+      this.#source = source
     } else {
-      this.#ownClient = createClient(source)
-      this.#client = this.#ownClient
+      this.#source = new PooledClient(source)
     }
+    const { changes, ownCounts } = ruleStateOf(this.#client, rule)
+    this.#changes = changes
+    this.#ownCounts = ownCounts
+  }
+
+  get #client(): SharedClient['client'] {
+    return this.#source.client
   }
 
   /**
@@ -201,10 +222,10 @@ export class StoreClient {
     return this.#changes.get(key)
   }
 
-  /** Closes the client, unless it belongs to the application. */
+  /** Closes the client, unless the application or another store uses it. */
   async close(): Promise<void> {
     await Promise.all(this.#changes.values())
-    await this.#ownClient?.close()
+    if (this.#source instanceof PooledClient) await this.#source.close()
   }
 
   #setOwnCount(key: string, { used, resetMs }: WindowCount, isFromNode: boolean): void {
