@@ -1,5 +1,7 @@
 import { RateLimiterRedis, RateLimiterRes } from 'rate-limiter-flexible'
-import type { ClientOptions } from '../client/create-client.ts'
+import { FieldWarnings } from '../../base/options/field-warnings.ts'
+import { CLIENT_OPTIONS, type ClientOptions } from '../client/create-client.ts'
+import { Warnings } from '../middleware/warnings.ts'
 import { COUNT_MAX, type Count, ExpiringCounts } from './expiring-counts.ts'
 import { type CounterNames, type SharedClient, StoreClient } from './store-client.ts'
 
@@ -18,7 +20,7 @@ export type RateLimiterWeirOptions = Omit<RedisOptions, 'storeClient' | 'customI
   )
 
 /** The library reads these options, or they only describe Redis. */
-const LIBRARY_OPTIONS = new Set([
+const LIBRARY_OPTIONS = [
   'points',
   'duration',
   'keyPrefix',
@@ -37,7 +39,14 @@ const LIBRARY_OPTIONS = new Set([
   'rejectIfRedisNotReady',
   'useRedisPackage',
   'useRedis3AndLowerPackage',
-])
+]
+
+const WEIR_OPTIONS = ['client', 'rule', ...Object.keys(CLIENT_OPTIONS)]
+/** These are errors, because ignoring them would change what is counted. Any other option is ignored. */
+const REFUSED_OPTIONS = ['prefix', 'customIncrTtlLuaScript']
+
+const misspeltOptions = new FieldWarnings('RateLimiterWeir', [...LIBRARY_OPTIONS, ...WEIR_OPTIONS])
+const warnings = new Warnings()
 
 /**
  * Replaces `RateLimiterRedis` of rate-limiter-flexible: `new RateLimiterWeir({ url, points, duration })`.
@@ -55,10 +64,11 @@ export class RateLimiterWeir extends RateLimiterRedis {
       throw new Error(`RateLimiterWeir: "points" is above ${POINTS_MAX}: count in a larger unit`)
     }
     this.#client = new StoreClient('RateLimiterWeir', clientOptionsOf(options))
+    misspeltOptions.examine(options)
     this.#counts = new ExpiringCounts(this.#client, this)
   }
 
-  /** Closes the connections, unless the client belongs to the application. */
+  /** Closes the connections, unless the application or another store uses them. */
   close(): Promise<void> {
     return this.#client.close()
   }
@@ -72,6 +82,11 @@ export class RateLimiterWeir extends RateLimiterRedis {
     const points = Number(change)
     if (!Number.isInteger(points)) {
       throw new Error(`RateLimiterWeir: points ${change}: must be a whole number`)
+    }
+    if (replaces && points < 0) {
+      warnings.once(
+        'RateLimiterWeir: set() stores a negative count as 0. To allow a key more, use a limiter with more "points".',
+      )
     }
     if (replaces) return this.#counts.set(`${key}`, Math.max(0, points), ms)
     return points < 0
@@ -107,7 +122,10 @@ const POINTS_MAX = COUNT_MAX - 2
 
 function clientOptionsOf(options: RateLimiterWeirOptions): SharedClient | ClientOptions {
   const own: object = Object.fromEntries(
-    Object.entries(options).filter(([name]) => !LIBRARY_OPTIONS.has(name)),
+    Object.entries(options).filter(
+      ([name, value]) =>
+        value !== undefined && (WEIR_OPTIONS.includes(name) || REFUSED_OPTIONS.includes(name)),
+    ),
   )
   if ('prefix' in own) throw new Error('RateLimiterWeir: unknown option "prefix": use "keyPrefix"')
   if ('client' in own) return own as SharedClient

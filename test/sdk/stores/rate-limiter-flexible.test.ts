@@ -6,6 +6,7 @@ import {
 } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
 import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { RULES } from './documented-rules.ts'
+import { recordWarnings } from './warnings.ts'
 
 const LIMIT = { points: 2, duration: 60 }
 
@@ -108,4 +109,25 @@ test.each([
   expect(() => new RateLimiterWeir({ ...LIMIT, ...options } as RateLimiterWeirOptions)).toThrow(
     message,
   )
+})
+
+test('ignores the options that Redis ignores, and warns of a misspelt one', async () => {
+  const warnings = recordWarnings()
+  const { url } = await startServers({ rules: RULES })
+  const ignored = { errorMessage: 'Slow down', clearExpiredByTimeout: true, deadlineMS: 5 }
+  const client = openClient(url)
+  for (const source of [{ url, deadlineMs: 10_000 }, { client }, { storeClient: client }]) {
+    const limiter = new RateLimiterWeir({ points: 3, duration: 60, ...source, ...ignored })
+    await limiter.consume('ann')
+    await limiter.close()
+  }
+  expect(warnings).toEqual([expect.stringContaining('did you mean "deadlineMs"')])
+})
+
+test('a negative count is set as 0, with a warning', async () => {
+  const warnings = recordWarnings()
+  const { limiter } = await start()
+  await limiter.set('ann', -5, 3_600)
+  expect(await limiter.get('ann')).toMatchObject({ consumedPoints: 0 })
+  expect(warnings).toEqual([expect.stringContaining('negative')])
 })
