@@ -51,17 +51,21 @@ const FOREVER = Number.POSITIVE_INFINITY
 /** The window of a block outlasts it, so that a hit in its last moment opens no new one. */
 const MARGIN_MS = 2_000
 const WRITES_MAX = 3
+/** The lock of a process that has died ends after this time. Short blocks have the same window. */
+const LOCK_MS = 4_000
+const LOCK_RETRY_MS = 20
 /** A split can end at any moment. */
 const SHARE_RETRY_MS = 2_000
 
 /**
  * Counts whose expiry can be set, as in Redis. A window of a node has a fixed length, and its readers
- * must know that length. So a key has up to four windows:
+ * must know that length. So a key has up to five windows:
  *
  *     points:KEY         the usual count, for `duration`
  *     block:WINDOW:KEY   a count that was set for `blockDuration`
  *     set:WINDOW:KEY     a count that was set for any other time
  *     length:KEY         that time, as a number of tokens: see `tokensOfLength`
+ *     lock:KEY           held while a process starts a count with a custom duration
  *
  * Both kinds of set counts are called blocks here. A key that has had none needs one call for a hit.
  */
@@ -82,14 +86,10 @@ export class ExpiringCounts {
 
   /** A key without a count gets one for `ms`, or with 0 forever. */
   async add(key: string, points: number, ms: number): Promise<Count> {
-    if (ms !== this.#settings.duration * 1_000 && (await this.get(key)) === undefined) {
-      return this.#inOrder(key, async () => {
-        const state = await this.#read(key)
-        return currentOf(state) ? this.#add(key, points) : this.#set(key, points, ms, state)
-      })
-    }
     await this.#client.changesOf(key)
-    return this.#add(key, points)
+    if (ms === this.#settings.duration * 1_000) return this.#add(key, points)
+    const count = await this.#addIfRunning(key, points)
+    return count ?? this.#inOrder(key, () => this.#addOrStart(key, points, ms))
   }
 
   /** The count stops at 0. */
@@ -129,11 +129,64 @@ export class ExpiringCounts {
     if (block === undefined) return this.#withinShare(counter, points)
     // After a block, the key has all its points.
     if (counter.leftMs > block.leftMs) await this.#refund(counter.place, points)
+    const raised = await this.#raise(block, points)
+    return raised ?? { points: block.points + points, leftMs: block.leftMs }
+  }
+
+  /** Undefined if the block no longer exists. */
+  async #raise(block: Entry, points: number): Promise<Count | undefined> {
+    if (points === 0) return this.#withinShare(block, 0)
     const [raised] = await this.#take(block.place, points, [], true)
     if (raised.isRefused || raised.tokens > block.tokens) return this.#withinShare(raised, points)
     // Another process has just removed the block. These points must not start a new one.
     await this.#refund(block.place, points)
-    return { points: block.points + points, leftMs: block.leftMs }
+    return undefined
+  }
+
+  /** Undefined if the key has no count. */
+  async #addIfRunning(key: string, points: number): Promise<Count | undefined> {
+    const { counter, blocks } = await this.#read(key, 0, true)
+    if (blocks[0] !== undefined) return this.#raise(blocks[0], points)
+    return counter.points > 0 ? this.#add(key, points) : undefined
+  }
+
+  /**
+   * Starting a count takes several calls, so only the process with the first token of the lock does it.
+   * The others wait for that count, but no longer than a lock lasts.
+   */
+  async #addOrStart(key: string, points: number, ms: number): Promise<Count> {
+    const lock = counterPlace('lock', key, LOCK_MS)
+    const endMs = performance.now() + LOCK_MS
+    for (;;) {
+      const isLastTry = performance.now() > endMs
+      const answer = await this.#client.check({ ...this.#stepOf(lock, 1), usage: true })
+      if (answer === undefined) return { points, leftMs: ms || FOREVER }
+      if ((answer.used ?? 1) <= 1 || isLastTry) break
+      await new Promise((resolve) => setTimeout(resolve, LOCK_RETRY_MS))
+      const count = await this.#addIfRunning(key, points)
+      if (count !== undefined) return count
+    }
+    try {
+      const isRunning = currentOf(await this.#read(key)) !== undefined
+      return await (isRunning ? this.#add(key, points) : this.#start(key, points, ms))
+    } finally {
+      await this.#client.adjust('refund', this.#stepOf(lock, COUNT_MAX))
+    }
+  }
+
+  /** Writes the points last, so that other processes see the count only when it is complete. */
+  async #start(key: string, points: number, ms: number): Promise<Count> {
+    const { place, isUsual } = this.#blockFor(key, ms)
+    await this.#refund(place)
+    if (!isUsual) await this.#writeLength(key, place.lengthMs)
+    return this.#write(place, points + place.extra)
+  }
+
+  /** A usual block lasts for `blockDuration`, so its length is not stored. */
+  #blockFor(key: string, ms: number) {
+    const isUsual = ms > 0 && ms === this.#settings.blockDuration * 1_000
+    const lengthMs = isUsual ? ms : lengthOfTokens(tokensOfLength(ms))
+    return { place: blockPlace(isUsual ? 'block' : 'set', key, lengthMs), isUsual }
   }
 
   /** Refuses a key that has points left, but not on this side of a split. */
@@ -149,15 +202,13 @@ export class ExpiringCounts {
   }
 
   async #set(key: string, points: number, ms: number, state: KeyState): Promise<Count> {
-    const isUsual = ms > 0 && ms === this.#settings.blockDuration * 1_000
-    const lengthMs = isUsual ? ms : lengthOfTokens(tokensOfLength(ms))
-    const place = blockPlace(isUsual ? 'block' : 'set', key, lengthMs)
+    const { place, isUsual } = this.#blockFor(key, ms)
     // The counter refuses the key while one block replaces another.
     const missing = Math.max(0, points - state.counter.points)
     const [counter, former] = await this.#take(state.counter.place, missing, [place])
     if (former?.tokens !== 0) await this.#refund(place)
     const block = await this.#write(place, points + place.extra)
-    if (!isUsual) await this.#writeLength(key, lengthMs)
+    if (!isUsual) await this.#writeLength(key, place.lengthMs)
     const replaced = state.blocks.filter((other) => other.place.key !== place.key)
     if (counter.leftMs > block.leftMs) replaced.push(counter)
     await Promise.all(replaced.map((entry) => this.#refund(entry.place)))
