@@ -1,9 +1,15 @@
-import type { DemoNode, DemoState, TrafficSecond } from '../../src/cli/dev/demo-state.ts'
+import type {
+  DemoNode,
+  DemoState,
+  HonestTraffic,
+  TrafficSecond,
+} from '../../src/cli/dev/demo-state.ts'
 import { type ApiClient, ApiError } from '../api/api-client.ts'
 import type { NodeColours } from '../cluster/node-colours.ts'
 import { byId, element, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
 import { listed, wholeNumber } from '../dom/numbers.ts'
+import { showCounterTable } from './counter-table.ts'
 import { recentMean, showLimitChart } from './limit-chart.ts'
 
 const INTERVAL_MS = 500
@@ -74,7 +80,10 @@ export class DemoView {
     setText(byId('demo-story'), storyOf(state))
     this.#nodes.show(nodes)
     byId('demo-result').hidden = traffic === null
-    if (traffic !== null) showLimitChart(traffic, marks)
+    showCounterTable(state)
+    if (traffic === null) return
+    showLimitChart(traffic, marks)
+    setText(byId('demo-honest'), answersText(traffic.honest))
   }
 
   #createNode({ name }: DemoNode) {
@@ -107,6 +116,11 @@ export class DemoView {
   }
 }
 
+function answersText({ allowed, refused, unanswered }: HonestTraffic): string {
+  const text = `${wholeNumber(allowed)} allowed, ${wholeNumber(refused)} refused`
+  return unanswered === 0 ? text : `${text}, ${wholeNumber(unanswered)} without an answer`
+}
+
 function decidersOf(seconds: readonly TrafficSecond[]): readonly string[] {
   return seconds.at(-1)?.deciders ?? []
 }
@@ -125,6 +139,6 @@ function storyOf({ nodes, cutOff, traffic }: DemoState): string {
   if (traffic === null) return 'No rule has a limit that the nodes share, so there is no chart.'
   const checks = `${wholeNumber(traffic.demand)} checks per second`
   return traffic.isOn
-    ? `One key sends ${checks} to all nodes. Kill the node that owns it, or split the network.`
-    : `Start the traffic: one key then sends ${checks} to all nodes, which share one limit.`
+    ? `A greedy key sends ${checks} to all nodes. Kill the node that owns it, or split the network.`
+    : `Start the traffic: a greedy key then sends ${checks} to all nodes, which share one limit.`
 }

@@ -2,12 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import type { ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
 import { DEMO_RULES } from '../../rules/demo-rules.ts'
 import { createAdminProxy } from '../dev/admin-proxy.ts'
 import { DevCluster } from '../dev/cluster.ts'
 import { DemoControls } from '../dev/controls.ts'
+import { DemoCounter } from '../dev/counter.ts'
 import { findExampleLimit, findTrafficLimit } from '../dev/examples.ts'
 import { devAnnouncement, devInstructions } from '../dev/output.ts'
 import { DemoPorts, LOOPBACK, listenOnLoopback } from '../dev/ports.ts'
@@ -50,7 +52,11 @@ export async function dev(options: DevOptions, terminal: Terminal): Promise<Exit
     if (example !== undefined) await warmUp(started, example.rule)
     const limit = findTrafficLimit(book, Date.now())
     traffic = limit && new DemoTraffic(limit, () => cluster.running)
-    const controls = new DemoControls(cluster, traffic)
+    const isTrafficOn = () => traffic?.isOn === true
+    // In a large cluster, only three nodes have a copy of a key.
+    const hasCounter = options.rules === undefined && options.nodes <= SMALL_CLUSTER_MEMBERS_MAX
+    const counter = hasCounter ? new DemoCounter(() => cluster.running, isTrafficOn) : undefined
+    const controls = new DemoControls(cluster, traffic, counter)
     const nodes = await Promise.all(
       started.map(async (node, index) => {
         const proxy = createAdminProxy(node.name, cluster, controls)

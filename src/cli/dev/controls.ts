@@ -1,5 +1,6 @@
 import { CommandError } from '../../base/terminal/exit-code.ts'
 import type { DevCluster } from './cluster.ts'
+import type { DemoCounter } from './counter.ts'
 import { CHART_SECONDS, type DemoState } from './demo-state.ts'
 import type { DemoTraffic } from './traffic.ts'
 
@@ -14,11 +15,13 @@ export class DemoControls {
   readonly pages = new Map<string, string>()
   readonly #cluster: DevCluster
   readonly #traffic: DemoTraffic | undefined
+  readonly #counter: DemoCounter | undefined
   #marks: readonly { readonly timeMs: number; readonly text: string }[] = []
 
-  constructor(cluster: DevCluster, traffic: DemoTraffic | undefined) {
+  constructor(cluster: DevCluster, traffic: DemoTraffic | undefined, counter?: DemoCounter) {
     this.#cluster = cluster
     this.#traffic = traffic
+    this.#counter = counter
   }
 
   /** By the end of their paths. */
@@ -47,6 +50,7 @@ export class DemoControls {
       cutOff: this.#cluster.network.cutOff,
       traffic: this.#traffic?.state(lastSecond) ?? null,
       marks: marks.filter(({ second }) => second >= 0),
+      counter: this.#counter?.state() ?? null,
     }
   }
 
@@ -55,6 +59,7 @@ export class DemoControls {
       return 'No rule has a limit that the nodes share: add one to the rules file, or start without --rules.'
     }
     this.#traffic[order]()
+    if (order === 'start') this.#counter?.start()
     return undefined
   }
 

@@ -14,6 +14,23 @@ export interface DemoState {
   /** Null if no rule has a limit that the nodes share. */
   readonly traffic: TrafficState | null
   readonly marks: readonly DemoMark[]
+  /** Null in a large cluster. Also null with `--rules`, because the key belongs to a built-in rule. */
+  readonly counter: CounterState | null
+}
+
+/** The G-Counter of one key. */
+export interface CounterState {
+  readonly rule: string
+  readonly key: string
+  /** One for each node that answers. Empty until the traffic starts. */
+  readonly copies: readonly CounterCopy[]
+}
+
+export interface CounterCopy {
+  /** The node that has this copy. */
+  readonly node: string
+  /** Tokens, by the name of the node that has allowed them. */
+  readonly counts: Readonly<Record<string, number>>
 }
 
 export interface DemoNode {
@@ -31,6 +48,15 @@ export interface TrafficState {
   readonly isOn: boolean
   /** The latest last. */
   readonly seconds: readonly TrafficSecond[]
+  readonly honest: HonestTraffic
+}
+
+/** A second key of the same rule, which stays within its limit. Its answers count from the start. */
+export interface HonestTraffic {
+  readonly key: string
+  readonly allowed: number
+  readonly refused: number
+  readonly unanswered: number
 }
 
 /** The answers that have arrived in one second. */

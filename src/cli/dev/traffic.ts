@@ -9,6 +9,9 @@ import type { RuleLimit } from './examples.ts'
 import { tokensPerSecond } from './output.ts'
 
 const KEY = 'visitor'
+const HONEST_KEY = 'honest'
+/** The part of its limit that the honest key uses. */
+const HONEST_SHARE = 0.2
 /** The demand is a multiple of the limit, as far as a laptop sends it without effort. */
 const DEMAND_FACTOR = 3
 const DEMAND_MAX = 600
@@ -35,10 +38,12 @@ interface Answer {
   readonly owner?: string
 }
 
-/** Sends checks of one key to all running nodes, as a load balancer does, and counts the answers. */
+/** Sends checks of two keys to all running nodes, as a load balancer does, and counts the answers. */
 export class DemoTraffic {
   readonly #rule: string
   readonly #demand: number
+  readonly #honestDemand: number
+  readonly #honest = { allowed: 0, refused: 0, unanswered: 0 }
   readonly #nodes: () => readonly ServeAnnouncement[]
   readonly #agent = new Agent({ keepAlive: true, maxSockets: SOCKETS_MAX })
   /** By second since 1970. */
@@ -51,18 +56,27 @@ export class DemoTraffic {
     this.#rule = rule
     this.#limit = tokensPerSecond(limit)
     this.#demand = Math.min(DEMAND_MAX, DEMAND_FACTOR * Math.ceil(this.#limit))
+    this.#honestDemand = HONEST_SHARE * Math.min(DEMAND_MAX, this.#limit)
     this.#nodes = nodes
+  }
+
+  get isOn(): boolean {
+    return this.#timers.length > 0
   }
 
   start(): void {
     this.stop()
     let lastMs = performance.now()
     let due = 0
+    let honestDue = 0
     const tick = () => {
       const nowMs = performance.now()
-      due += (Math.min(CATCH_UP_MS, nowMs - lastMs) * this.#demand) / 1_000
+      const seconds = Math.min(CATCH_UP_MS, nowMs - lastMs) / 1_000
+      due += seconds * this.#demand
+      honestDue += seconds * this.#honestDemand
       lastMs = nowMs
       for (; due >= 1; due -= 1) void this.#check()
+      for (; honestDue >= 1; honestDue -= 1) void this.#checkHonest()
     }
     this.#timers = [setInterval(tick, TICK_MS), setInterval(() => void this.#readLimit(), 1_000)]
   }
@@ -78,15 +92,25 @@ export class DemoTraffic {
       const { allowedBy, deciders, ...numbers } = counts
       return { ...numbers, allowedBy: Object.fromEntries(allowedBy), deciders: [...deciders] }
     })
-    const isOn = this.#timers.length > 0
-    return { rule: this.#rule, key: KEY, demand: this.#demand, isOn, seconds }
+    const honest = { key: HONEST_KEY, ...this.#honest }
+    return { rule: this.#rule, key: KEY, demand: this.#demand, isOn: this.isOn, seconds, honest }
+  }
+
+  #anyNode(): ServeAnnouncement | undefined {
+    const nodes = this.#nodes()
+    // In a fixed order, the same node would get each token that returns.
+    return nodes[Math.floor(Math.random() * nodes.length)]
+  }
+
+  async #checkHonest(): Promise<void> {
+    const { allowed } = await this.#ask(this.#anyNode(), HONEST_KEY)
+    if (allowed === undefined) this.#honest.unanswered += 1
+    else this.#honest[allowed ? 'allowed' : 'refused'] += 1
   }
 
   async #check(): Promise<void> {
-    const nodes = this.#nodes()
-    // In a fixed order, the same node would get each token that returns.
-    const node = nodes[Math.floor(Math.random() * nodes.length)]
-    const { allowed, owner } = node && this.#pending < PENDING_MAX ? await this.#ask(node) : {}
+    const node = this.#anyNode()
+    const { allowed, owner } = await this.#ask(node, KEY)
     const counts = this.#presentCounts()
     if (node === undefined || allowed === undefined) counts.unanswered += 1
     else if (allowed) counts.allowedBy.set(node.name, (counts.allowedBy.get(node.name) ?? 0) + 1)
@@ -95,16 +119,17 @@ export class DemoTraffic {
   }
 
   /** The answer is empty if the node gives none. */
-  async #ask({ http }: ServeAnnouncement): Promise<Answer> {
+  async #ask(node: ServeAnnouncement | undefined, key: string): Promise<Answer> {
+    if (node === undefined || this.#pending >= PENDING_MAX) return {}
     const headers = { 'content-type': 'application/json' }
     const options = { method: 'POST', headers, agent: this.#agent, timeout: ANSWER_TIMEOUT_MS }
     this.#pending += 1
     const answer = await new Promise((resolve) => {
-      const sent = request(`${http[0]}/v1/check`, options, (response) => {
+      const sent = request(`${node.http[0]}/v1/check`, options, (response) => {
         json(response).then(resolve, () => resolve({}))
       })
       sent.on('error', () => resolve({})).on('timeout', () => sent.destroy())
-      sent.end(JSON.stringify({ rule: this.#rule, key: KEY, cost: 1 }))
+      sent.end(JSON.stringify({ rule: this.#rule, key, cost: 1 }))
     })
     this.#pending -= 1
     return answer as Answer
