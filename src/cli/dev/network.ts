@@ -1,9 +1,12 @@
+import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
+import { setTimeout as after } from 'node:timers/promises'
 import type { OpenedConnection } from './own-connections.ts'
 import { ANY_PORT, LOOPBACK, listenOnLoopback } from './ports.ts'
 
 /** A connection that no node reports in this time is from another program. */
 const REPORT_TIMEOUT_MS = 5_000
+const RETRY_MS = 50
 
 interface Relay {
   readonly server: Server
@@ -93,7 +96,25 @@ export class DevNetwork {
     const from = await this.#senderOf(incoming)
     if (from === undefined || incoming.destroyed) incoming.destroy()
     else if (this.#isCut({ from, to })) this.#discard({ from, to, incoming })
-    else this.#forward({ from, to, incoming }, peerPort)
+    else await this.#connect({ from, to, incoming }, peerPort)
+  }
+
+  /**
+   * A relay opens before its node listens, so the connection waits for the node. If the relay closed
+   * it, the sender would warn that the node has another secret.
+   */
+  async #connect(link: Link, port: number): Promise<void> {
+    while (!link.incoming.destroyed && this.#relays.get(link.to)?.server.listening) {
+      const outgoing = connect({ host: LOOPBACK, port, noDelay: true })
+      outgoing.on('error', () => undefined)
+      try {
+        await once(outgoing, 'connect')
+        return this.#forward({ ...link, outgoing })
+      } catch {
+        await after(RETRY_MS)
+      }
+    }
+    link.incoming.destroy()
   }
 
   async #senderOf({ remotePort, localPort }: Socket): Promise<string | undefined> {
@@ -114,12 +135,12 @@ export class DevNetwork {
     link.incoming.on('close', () => this.#close(link)).resume()
   }
 
-  #forward({ from, to, incoming }: Link, port: number): void {
-    const outgoing = connect({ host: LOOPBACK, port, noDelay: true })
-    outgoing.on('error', () => undefined)
-    const link = { from, to, incoming, outgoing }
+  #forward(link: Required<Link>): void {
+    const { incoming, outgoing } = link
     this.#links.add(link)
-    incoming.pipe(outgoing).pipe(incoming)
+    // While the connection waited, the sender may have given up, or a split may have begun.
+    if (incoming.destroyed) this.#close(link)
+    else if (!this.#isCut(link)) incoming.pipe(outgoing).pipe(incoming)
     for (const socket of [incoming, outgoing]) {
       socket.on('close', () => {
         if (!this.#isCut(link)) this.#close(link)

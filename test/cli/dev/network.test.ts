@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
+import { setTimeout as after } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { DevNetwork } from '../../../src/cli/dev/network.ts'
-import { LOOPBACK, listenOnLoopback } from '../../../src/cli/dev/ports.ts'
+import { findFreePorts, LOOPBACK, listenOnLoopback } from '../../../src/cli/dev/ports.ts'
 
 // The node `a` sends back what it receives. `b` stays on its side of a split, and `c` does not.
 
@@ -82,4 +83,31 @@ it('refuses connections to a dead node, and has the same port after a restart', 
   network.unplug('a')
   await expect(connectFrom('b')).rejects.toThrow('ECONNREFUSED')
   expect(await network.plugIn('a', port)).toBe(port)
+})
+
+/** Connects to `a` while it restarts: its relay is open, but it does not listen yet. */
+async function connectDuringRestart() {
+  const [peerPort = 0] = await findFreePorts(1)
+  network.unplug('a')
+  await network.plugIn('a', peerPort)
+  const socket = await connectFrom('b')
+  socket.resume().write('1')
+  await after(300)
+  return { socket, peerPort }
+}
+
+// To its peers, a node that closes a connection in the handshake "has another secret".
+it('keeps a connection open until a restarting node listens', async () => {
+  const { socket, peerPort } = await connectDuringRestart()
+  expect(socket.readableEnded).toBe(false)
+  const node = createServer((peer) => peer.on('error', () => undefined).pipe(peer))
+  closers.push(() => node.close())
+  await listenOnLoopback(node, peerPort)
+  expect(`${await once(socket, 'data')}`).toBe('1')
+})
+
+it('closes a waiting connection if the restart fails', async () => {
+  const { socket } = await connectDuringRestart()
+  network.unplug('a')
+  await expect.poll(() => socket.destroyed).toBe(true)
 })
