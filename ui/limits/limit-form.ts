@@ -48,6 +48,7 @@ export class LimitForm {
 
   /** Prepares a change of the limits of a key. */
   edit({ rule, key }: SelectedKey): void {
+    byId<HTMLDetailsElement>('limit-details').open = true
     this.#rule.value = rule
     this.#key.value = key
     this.#showActions()

@@ -59,6 +59,7 @@ test('explains a key, and shows its text as text', async () => {
 test('changes and removes a limit on all nodes, and undoes it', async () => {
   const { page, complaints } = await open()
   await page.getByText('3 nodes running').waitFor()
+  await page.getByText('Change a limit').click()
   const form = page.locator('#limit-form')
   await form.getByLabel('Rule').selectOption('slow')
   await form.getByLabel('Key').fill('acme')
@@ -85,6 +86,7 @@ test('changes the first limit of a key, and keeps its other limits', async () =>
   const node = cluster.named('n1')
   await changeLimit(node, 'POST', '', { rule: 'slow', key: 'two', limits })
   const { page } = await open()
+  await page.getByText('Change a limit').click()
   await page.locator('#limit-rule').selectOption('slow')
   await page.locator('#limit-key').fill('two')
   await page.getByLabel('Rate').focus()
@@ -173,6 +175,7 @@ test.each(['light', 'dark'] as const)('has no accessibility errors in %s mode', 
   await page.locator('#key-key').fill('ada')
   await page.getByRole('button', { name: 'Explain' }).click()
   await page.locator('#key-result').waitFor()
+  for (const form of ['Change a limit', 'Give extra requests']) await page.getByText(form).click()
   await page.evaluate(readFileSync(AXE, 'utf8'))
   const violations = await page.evaluate(
     'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => [id, nodes.map(({ html, failureSummary }) => html + failureSummary)]))',
@@ -183,6 +186,7 @@ test.each(['light', 'dark'] as const)('has no accessibility errors in %s mode', 
 test('fits into 360 pixels', async () => {
   const { page } = await open({ viewport: { width: 360, height: 740 } })
   await page.getByText('3 nodes running').waitFor()
+  for (const form of ['Change a limit', 'Give extra requests']) await page.getByText(form).click()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 })
 
@@ -203,7 +207,7 @@ test('asks for a token, and forgets it with the tab', async () => {
   await page.getByText('This token is not valid on this node.').waitFor()
   await signIn(token)
   await page.getByText('4 nodes running').waitFor()
-  expect(await page.getByRole('button', { name: 'Set limit' }).isVisible()).toBe(false)
+  expect(await page.getByText('Change a limit').isVisible()).toBe(false)
   await page.reload()
   await page.getByText('4 nodes running').waitFor()
 

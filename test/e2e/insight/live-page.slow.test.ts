@@ -42,13 +42,15 @@ test('a browser shows the node', async ({ skip }) => {
   await page.getByText('1 node running').waitFor()
   expect(await page.getByRole('row', { name: 'n1' }).textContent()).toContain('running')
   await page.locator('#events').getByText('n1 is running').waitFor()
-  expect(await page.locator('#demo').isVisible()).toBe(false)
+  for (const part of ['#demo', '#limit-form', '#grant-form'])
+    expect(await page.locator(part).isVisible(), part).toBe(false)
   expect(complaints).toEqual([])
 })
 
 test('a wrong limit is explained without its place in the request', async ({ skip }) => {
   const browser = await browserOfTest(skip)
   const { page } = await openPage(browser, cluster.named('n1').admin)
+  await page.getByText('Change a limit').click()
   const rate = page.getByLabel('Rate')
   // The form has its rules when it shows the present limit.
   await expect.poll(() => rate.inputValue()).not.toBe('')
@@ -96,6 +98,7 @@ test('a change for all keys is made only after a question, and can be undone', a
     return limits.map((limit) => limitsText(limit.limits))
   }
   const { page, complaints } = await openPage(browser, admin)
+  await page.getByText('Change a limit').click()
   await page.locator('#limit-rule').selectOption('slow')
   const rate = page.getByLabel('Rate')
   await expect.poll(() => rate.inputValue()).toBe('60/m')
@@ -128,6 +131,7 @@ test('a rollout can be undone, whatever was done with it', async ({ skip }) => {
   const { page } = await openPage(browser, admin)
   const rollout = page.locator('#rollouts li')
   const undo = page.getByRole('button', { name: 'Undo' })
+  await page.getByText('Change a limit').click()
   await page.locator('#limit-rule').selectOption('demo')
   await page.getByLabel('Rate').fill('7/m')
   await page.getByRole('button', { name: 'Try on 10 % of the keys' }).click()
@@ -147,6 +151,7 @@ test('a grant is given once, and can be revoked', async ({ skip }) => {
   const key = '<b>acme</b>'
   await changeLimit(node, 'POST', '', { rule: 'slow', key, limits: [{ rate: '100/year' }] })
   const { page, complaints } = await openPage(browser, node.admin)
+  await page.getByText('Give extra requests').click()
   const form = page.locator('#grant-form')
   await page.locator('#grant-rule').selectOption('slow')
   await form.getByLabel('Key').fill(key)
