@@ -1,4 +1,4 @@
-import type { CounterCopy, DemoNode, DemoState } from '../../src/cli/dev/demo-state.ts'
+import type { CounterCopy, DemoState } from '../../src/cli/dev/demo-state.ts'
 import { byId, element, setText } from '../dom/element.ts'
 import { wholeNumber } from '../dom/numbers.ts'
 
@@ -7,15 +7,18 @@ export function showCounterTable({ nodes, cutOff, counter }: DemoState): void {
   byId('demo-counter').hidden = counter === null
   if (counter === null) return
   const { copies } = counter
-  const headings = [...nodes.map(({ name }) => `by ${name}`), 'Sum']
+  const names = nodes.map(({ name }) => name)
+  // After restarts, a copy can also have a count of "former nodes".
+  const columns = [...new Set([...names, ...copies.flatMap(({ counts }) => Object.keys(counts))])]
+  const headings = [...columns.map((name) => `by ${name}`), 'Sum']
   setText(
     byId('demo-counter-head'),
     element('th', { scope: 'col' }, 'Allowed'),
     ...headings.map((text) => element('th', { scope: 'col', class: 'number' }, text)),
   )
-  setText(byId('demo-copies'), ...nodes.map(({ name }) => rowOf(name, nodes, copies)))
+  setText(byId('demo-copies'), ...names.map((name) => rowOf(name, columns, copies)))
 
-  const differ = copies.some((copy) => nodes.some(({ name }) => isBehind(copy, name, copies)))
+  const differ = copies.some((copy) => columns.some((name) => isBehind(copy, name, copies)))
   const verdict = byId('demo-agreement')
   verdict.classList.toggle('warn', differ)
   if (copies.length === 0) setText(verdict, 'Start the traffic to see the copies.')
@@ -24,12 +27,12 @@ export function showCounterTable({ nodes, cutOff, counter }: DemoState): void {
   else setText(verdict, 'The copies differ until gossip arrives.')
 }
 
-function rowOf(holder: string, nodes: readonly DemoNode[], copies: readonly CounterCopy[]) {
+function rowOf(holder: string, columns: readonly string[], copies: readonly CounterCopy[]) {
   const heading = element('th', { scope: 'row' }, `Copy on ${holder}`)
   const copy = copies.find(({ node }) => node === holder)
   if (copy === undefined)
-    return element('tr', {}, heading, ...nodes.map(() => cell('–')), cell('–'))
-  const cells = nodes.map(({ name }) => {
+    return element('tr', {}, heading, ...columns.map(() => cell('–')), cell('–'))
+  const cells = columns.map((name) => {
     const count = wholeNumber(copy.counts[name] ?? 0)
     return cell(isBehind(copy, name, copies) ? element('mark', {}, count) : count)
   })
