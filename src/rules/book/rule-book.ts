@@ -1,3 +1,4 @@
+import { nearestWord } from '../../base/documents/suggestion.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
 import { unknownRuleRejection } from '../../core/limiter/check-validation.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
@@ -190,6 +191,18 @@ export class RuleBook {
     const entry = this.#entries.get(rule)
     if (entry === undefined || !isTiered(entry.rule.limits)) return undefined
     return tierOf(entry, factsFromDescriptors(descriptor ?? (() => undefined)))
+  }
+
+  /** Undefined unless the descriptors name a tier that the rule does not have. */
+  unknownTier(
+    rule: string,
+    descriptor: (name: string) => string | undefined,
+  ): { name: string; similar: string | undefined } | undefined {
+    const entry = this.#entries.get(rule)
+    if (entry === undefined || !isTiered(entry.rule.limits)) return undefined
+    const given = expandText(entry.rule.limits.template, rule, factsFromDescriptors(descriptor))
+    if (given.type !== 'key' || entry.tiers.has(given.key)) return undefined
+    return { name: given.key, similar: nearestWord(given.key, entry.tiers.keys()) }
   }
 
   /**

@@ -54,6 +54,8 @@ export interface KeyUsage {
   readonly key: string
   /** The tier whose limits are shown. Absent if the key has none. */
   readonly tier?: string | undefined
+  /** Present if the request names a tier that does not exist. `tier` is then the default. */
+  readonly unknownTier?: { readonly name: string; readonly similar?: string | undefined }
   /**
    * Empty if the key is unlimited, or blocked and read without `includeBlocked`. Absent if no node with its
    * counts has answered.

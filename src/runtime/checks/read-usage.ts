@@ -18,6 +18,7 @@ export async function readUsage(
   }
   const groups: CheckGroup[] = []
   const texts: string[] = []
+  const unknownTiers: KeyUsage['unknownTier'][] = []
   for (const [index, item] of (keys as UsageRequest['keys']).entries()) {
     const own = typeof item === 'object' && item !== null ? item : { key: item }
     const check = {
@@ -33,13 +34,21 @@ export async function readUsage(
     if (rejection !== undefined) return atKey(rejection, index)
     groups.push(group as CheckGroup)
     texts.push(own.key)
+    unknownTiers.push(evaluator.book.unknownTier(rule, check.descriptor))
   }
   const verdicts = await Promise.all(groups.map((group) => evaluator.verdicts.decide([group])))
   const read: KeyUsage[] = []
   for (const [index, answer] of verdicts.map(onlyResult).entries()) {
     if (answer.type === 'rejected') return atKey(answer, index)
     const { matched, usage, consistency } = answer
-    read.push({ key: texts[index] as string, tier: matched?.tier, usage, consistency })
+    const unknownTier = matched?.tier === undefined ? undefined : unknownTiers[index]
+    read.push({
+      key: texts[index] as string,
+      tier: matched?.tier,
+      usage,
+      consistency,
+      ...(unknownTier && { unknownTier }),
+    })
   }
   return read
 }

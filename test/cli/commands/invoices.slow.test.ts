@@ -112,3 +112,13 @@ test('does not trust a period in the first minute after its end', async () => {
   onTestFinished(() => now.mockRestore())
   expect((await invoices('müller', ...FOR_ALL)).csv).toContain(',7,the period has just ended')
 })
+
+test('notes a plan that is no tier, and names the similar one', async () => {
+  const list = 'key,plan\nmüller,Pro\nidle,TEAM\nauth0|42,enterprise\nother,Free'
+  expect((await invoices(list, ...FOR_ALL)).csv.split('\n').slice(1, 5)).toEqual([
+    expect.stringMatching(/,7,Pro is no tier and is read as free: did you mean pro\?$/),
+    expect.stringMatching(/,0,TEAM is no tier .* team\?$/),
+    expect.stringMatching(/,7,enterprise is no tier and is read as free: give/),
+    `other,free,100/month,${PERIOD},0,`,
+  ])
+})

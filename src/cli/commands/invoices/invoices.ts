@@ -124,7 +124,7 @@ async function readUsages(
 /** `given`: the values of the customer's descriptors. */
 function rowsOf(
   key: string,
-  { tier, usage, consistency }: KeyUsage,
+  { tier, unknownTier, usage, consistency }: KeyUsage,
   given: readonly string[],
 ): Row[] {
   if (usage === undefined)
@@ -132,9 +132,14 @@ function rowsOf(
   const quotas = usage.filter(({ rate }) =>
     CALENDAR_UNITS.some((unit) => rate.endsWith(`/${unit}`)),
   )
+  const tierNote = unknownTierNote(unknownTier, tier)
   if (quotas.length === 0)
     return [
-      { key, tier, note: 'the key has no limit such as 1000/month: give its plan or its limits' },
+      {
+        key,
+        tier,
+        note: tierNote ?? 'the key has no limit such as 1000/month: give its plan or its limits',
+      },
     ]
   const isDefaultTier =
     tier !== undefined && !given.some((value) => value.toLowerCase() === tier.toLowerCase())
@@ -143,8 +148,18 @@ function rowsOf(
     tier,
     rate: quota.rate,
     ...quota.previous,
-    note: noteOf(quota, consistency, isDefaultTier),
+    note: tierNote ?? noteOf(quota, consistency, isDefaultTier),
   }))
+}
+
+function unknownTierNote(
+  unknown: KeyUsage['unknownTier'],
+  tier: string | undefined,
+): string | undefined {
+  // "Free" is read correctly if the default is "free".
+  if (unknown === undefined || unknown.name.toLowerCase() === tier?.toLowerCase()) return undefined
+  const fix = unknown.similar ? `did you mean ${unknown.similar}?` : 'give the name of a tier'
+  return `${unknown.name} is no tier and is read as ${tier}: ${fix}`
 }
 
 function noteOf(

@@ -41,6 +41,9 @@ const RequestBody = strictObject({
 export const KEY_USAGE = {
   key: Type.String(),
   tier: Type.Optional(Type.String()),
+  unknownTier: Type.Optional(
+    Type.Object({ name: Type.String(), similar: Type.Optional(Type.String()) }),
+  ),
   usage: Type.Optional(UsageBody),
   consistency: ConsistencyBody,
 }
