@@ -189,6 +189,10 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       DESCRIPTOR,
       REQUEST_LIMITS,
       new Option('--out <file>', 'write to a file (default: print)'),
+      new Option(
+        '--spreadsheet',
+        'write keys such as 00123 so that a spreadsheet opens them as text',
+      ),
     ],
     load: async () => (await import('./commands/invoices/invoices.ts')).invoices,
   },

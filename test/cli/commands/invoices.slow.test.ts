@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { sentKey } from '../../../src/cli/typed-key.ts'
+import { parseCells } from '../../../src/control/managed/files/csv-record.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { planCheck, planRules } from '../../support/in-process/plans.ts'
@@ -120,5 +121,24 @@ test('notes a plan that is no tier, and names the similar one', async () => {
     expect.stringMatching(/,0,TEAM is no tier .* team\?$/),
     expect.stringMatching(/,7,enterprise is no tier and is read as free: give/),
     `other,free,100/month,${PERIOD},0,`,
+  ])
+})
+
+test('writes keys as text for a spreadsheet, and as they are for programs', async () => {
+  const list = `00123\n12E3\nMARCH1\n"a""&B1"\n${LONG_KEY}`
+  const keys = async (...more: string[]) => {
+    const { csv } = await invoices(list, ...FOR_ALL, ...more)
+    return csv
+      .split('\n')
+      .slice(1, -1)
+      .map((line) => parseCells(line, ',')[0])
+  }
+  expect(await keys()).toEqual(['00123', '12E3', 'MARCH1', 'a"&B1', LONG_KEY])
+  expect(await keys('--spreadsheet')).toEqual([
+    '="00123"',
+    '="12E3"',
+    '="MARCH1"',
+    '="a""&B1"',
+    `'${LONG_KEY}`,
   ])
 })

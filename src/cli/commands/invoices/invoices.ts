@@ -4,7 +4,7 @@ import { replaceFile } from '../../../base/data-file.ts'
 import { countText } from '../../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import { renderCell } from '../../../control/managed/files/csv-record.ts'
+import { renderCell, renderTextCell } from '../../../control/managed/files/csv-record.ts'
 import { BATCH_BODY_BYTES_MAX } from '../../../protocols/server/resource-limits.ts'
 import { isInexact } from '../../../rules/evaluation/consistency.ts'
 import { type KeyUsage, type LimitUsage, USAGE_KEYS_MAX } from '../../../rules/evaluation/usage.ts'
@@ -20,6 +20,7 @@ interface InvoiceOptions extends Omit<CheckCommandOptions, 'key' | 'output'> {
   readonly file: string
   readonly keyColumn?: string
   readonly out?: string
+  readonly spreadsheet?: boolean
 }
 
 const COLUMNS = ['key', 'tier', 'rate', 'start', 'end', 'used', 'note'] as const
@@ -42,7 +43,10 @@ export async function invoices(options: InvoiceOptions, terminal: Terminal): Pro
       rows.push(...rowsOf(key, usages[at] as KeyUsage, given))
     }
   }
-  const lines = rows.map((row) => COLUMNS.map((name) => renderCell(`${row[name] ?? ''}`)).join())
+  const renderKey = options.spreadsheet ? renderTextCell : renderCell
+  const lines = rows.map((row) =>
+    COLUMNS.map((name) => (name === 'key' ? renderKey : renderCell)(`${row[name] ?? ''}`)).join(),
+  )
   const content = `${[COLUMNS.join(), ...lines].join('\n')}\n`
   if (options.out === undefined) terminal.printFile(content)
   else await save(content, expandHome(options.out))

@@ -57,7 +57,20 @@ const NEEDS_QUOTES = /[",;\t|\r\n]|^\s|\s$/
 
 export function renderCell(value: string): string {
   const text = FORMULA.test(value) ? `'${value}` : value
-  return NEEDS_QUOTES.test(text) ? `"${text.replaceAll(QUOTE, '""')}"` : text
+  return NEEDS_QUOTES.test(text) ? quoted(text) : text
+}
+
+/** Excel accepts no longer text in a formula. */
+const FORMULA_TEXT_CHARS_MAX = 255
+
+/** A cell that a spreadsheet does not turn into a number or a date: `="00123"`. */
+export function renderTextCell(value: string): string {
+  const fitsFormula = value.length <= FORMULA_TEXT_CHARS_MAX && !/\p{Cc}/u.test(value)
+  return quoted(fitsFormula ? `=${quoted(value)}` : `'${value}`)
+}
+
+function quoted(text: string): string {
+  return `"${text.replaceAll(QUOTE, '""')}"`
 }
 
 /** The value of a cell that `renderCell` has written. */
