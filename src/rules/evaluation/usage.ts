@@ -1,9 +1,11 @@
 import type { UsedPeriod } from '../../../crdt/account.ts'
+import type { BillingPeriods } from '../../../crdt/calendar.ts'
 import type { Consistency, LimitState } from '../../core/limiter/check.ts'
 import type { Matched } from '../book/find-limits.ts'
 import { withMoreTokens } from '../book/raised-limits.ts'
 import type { LimitsInput } from '../limits-input.ts'
 import { renderRateOf } from '../render-limit.ts'
+import { parseBillingDay } from '../values/billing-day.ts'
 
 /** What a key has used of one limit. It describes the whole key, also in a split. */
 export interface LimitUsage {
@@ -23,6 +25,8 @@ export interface LimitUsage {
   readonly granted?: number
   /** Only for a limit of a calendar, such as `1000/month`. Absent if it is not known. */
   readonly previous?: EndedPeriod
+  /** Present if `previous` began or ended on another billing day. Its use may have been shown with another `end`. */
+  readonly billingDayChanged?: true
 }
 
 /** The period before the running one. */
@@ -78,9 +82,18 @@ export function toUsage(states: readonly LimitState[], matched: Matched): LimitU
     if (granted > 0) Object.assign(usage, { granted })
     if (previous !== undefined) Object.assign(usage, { previous: toEndedPeriod(previous) })
     const { algorithm } = policy
-    const hasBillingDay = algorithm?.type === 'calendar-window' && algorithm.calendar.billing
-    return hasBillingDay && !matched.billingDay ? Object.assign(usage, { assumed: true }) : usage
+    const periods = algorithm?.type === 'calendar-window' && algorithm.calendar.billing
+    if (!periods) return usage
+    if (!matched.billingDay) return Object.assign(usage, { assumed: true })
+    if (previous !== undefined && !isPeriodOfDay(previous, matched.billingDay, periods))
+      Object.assign(usage, { billingDayChanged: true })
+    return usage
   })
+}
+
+function isPeriodOfDay(period: UsedPeriod, day: string, periods: BillingPeriods): boolean {
+  const { startMs, endMs } = periods.periodAt(parseBillingDay(day), period.endMs - 1)
+  return startMs === period.startMs && endMs === period.endMs
 }
 
 function toEndedPeriod({ used, startMs, endMs }: UsedPeriod): EndedPeriod {

@@ -142,3 +142,48 @@ test('writes keys as text for a spreadsheet, and as they are for programs', asyn
     `'${LONG_KEY}`,
   ])
 })
+
+/** A node whose clock jumps to the date of each call. */
+async function customers(options: object = {}) {
+  let nowMs = Date.parse('2027-03-01')
+  const node = await nodes.create({
+    ...SMALL_TABLES,
+    rules: planRules(),
+    clock: { nowMs: () => nowMs },
+    ...options,
+  })
+  const url = await node.listen('127.0.0.1:0')
+  return {
+    node,
+    async use(date: string, key: string, since: string, cost: number) {
+      nowMs = Date.parse(date)
+      await node.check(planCheck(key, 'pro', since, cost))
+    },
+    async rows(date: string, keys: readonly string[], since: string) {
+      nowMs = Date.parse(date)
+      const file = folder.write(
+        'customers.csv',
+        ['key,plan,since', ...keys.map((key) => `${key},pro,${since}`)].join('\n'),
+      )
+      const terminal = new RecordedTerminal()
+      await run(['invoices', file, '--rule', 'api', '--url', url], terminal)
+      return terminal.file.split('\n').slice(1, -1)
+    },
+  }
+}
+
+test.each([
+  ['an idle customer with a later day', 0, '2027-04-25', '2027-04-26'],
+  ['an idle customer with an earlier day', 0, '2027-04-05', '2027-05-06'],
+  ['an active customer', 5, '2027-04-25', '2027-04-26'],
+])('notes use that appears again after a new billing day: %s', async (_, cost, since, date) => {
+  const { use, rows } = await customers()
+  await use('2027-03-20', 'acme', '2027-01-10', 90)
+  expect(await rows('2027-04-11', ['acme'], '2027-01-10')).toEqual([expect.stringMatching(/,90,$/)])
+  if (cost > 0) await use('2027-04-12', 'acme', '2027-01-10', cost)
+  expect(await rows(date, ['acme'], since)).toEqual([
+    expect.stringContaining(',90,the billing day has changed'),
+  ])
+  await use('2027-06-26', 'acme', since, 3)
+  expect(await rows('2027-07-26', ['acme'], since)).toEqual([expect.stringMatching(/,3,$/)])
+})

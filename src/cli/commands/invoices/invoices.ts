@@ -167,13 +167,15 @@ function unknownTierNote(
 }
 
 function noteOf(
-  { previous, assumed }: LimitUsage,
+  { previous, assumed, billingDayChanged }: LimitUsage,
   consistency: KeyUsage['consistency'],
   isDefaultTier: boolean,
 ): string | undefined {
   if (previous === undefined) return 'not known: the billing day has changed'
   if (assumed)
     return 'the billing day is assumed: give it in a column with the name of its descriptor'
+  if (billingDayChanged)
+    return 'the billing day has changed: subtract what you have already invoiced for this time'
   if (isDefaultTier && previous.used === 0)
     return 'the tier is assumed and another one may have the use: give the plan of that period'
   if (Math.abs(Date.now() - Date.parse(previous.end)) < LATE_COUNTS_MS)

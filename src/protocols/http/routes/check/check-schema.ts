@@ -406,6 +406,9 @@ export const UsageBody = Type.Unsafe<readonly LimitUsage[] | undefined>(
       granted: Type.Optional(
         Type.Integer({ description: 'extra tokens for the running period, included in limit' }),
       ),
+      billingDayChanged: Type.Optional(
+        Type.Boolean({ description: 'previous began or ended on another billing day' }),
+      ),
       previous: Type.Optional(
         Type.Object(
           { used: Type.Integer(), start: Type.String(), end: Type.String() },
