@@ -142,7 +142,12 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
   },
   {
     files: /^src\/sdk\/stores\//,
-    allowed: ['src/sdk/', 'src/base/options/assert-options.ts', 'rate-limiter-flexible'],
+    allowed: [
+      'src/sdk/',
+      'src/base/options/assert-options.ts',
+      'src/base/options/field-warnings.ts',
+      'rate-limiter-flexible',
+    ],
     reason: "the stores run in other people's programs, so they load no package and no node",
   },
   {
