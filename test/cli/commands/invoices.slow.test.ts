@@ -144,17 +144,15 @@ test('writes keys as text for a spreadsheet, and as they are for programs', asyn
 })
 
 /** A node whose clock jumps to the date of each call. */
-async function customers(options: object = {}) {
+async function customers() {
   let nowMs = Date.parse('2027-03-01')
   const node = await nodes.create({
     ...SMALL_TABLES,
     rules: planRules(),
     clock: { nowMs: () => nowMs },
-    ...options,
   })
   const url = await node.listen('127.0.0.1:0')
   return {
-    node,
     async use(date: string, key: string, since: string, cost: number) {
       nowMs = Date.parse(date)
       await node.check(planCheck(key, 'pro', since, cost))
@@ -166,7 +164,12 @@ async function customers(options: object = {}) {
         ['key,plan,since', ...keys.map((key) => `${key},pro,${since}`)].join('\n'),
       )
       const terminal = new RecordedTerminal()
-      await run(['invoices', file, '--rule', 'api', '--url', url], terminal)
+      // After a jump of its clock, the node may answer 503 for a moment.
+      await vi.waitFor(async () => {
+        nowMs += 50
+        await run(['invoices', file, '--rule', 'api', '--url', url], terminal)
+        expect(terminal.file, terminal.errors.join()).not.toBe('')
+      }, 10_000)
       return terminal.file.split('\n').slice(1, -1)
     },
   }
