@@ -10,7 +10,7 @@ import {
 import { addressOfNetwork } from '../matching/ip-address.ts'
 import { expandText } from '../matching/key-template.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
-import { raiseLimits } from './raised-limits.ts'
+import { type ConfirmGrants, limitsWithGrants } from './key-grants.ts'
 import { type CountedRule, individualCounting, NO_TIER } from './rule-counters.ts'
 import { isInForce, type KeyGroup } from './run-time-limits.ts'
 
@@ -24,6 +24,8 @@ export interface Matched extends Counting {
   readonly billingDay?: string
   /** If the key has grants: for each of `limits`, the tokens that it includes of them. */
   readonly granted?: readonly number[]
+  /** Present until the owner has shown whether further grants apply. */
+  readonly confirmGrants?: ConfirmGrants | undefined
   /** Present if the limits that apply to the key are being changed for some keys first. */
   readonly group?: KeyGroup
   /** In an answer that describes a limit per region: how all regions together count the key. */
@@ -64,21 +66,23 @@ export function findLimits(
   known: KnownLimits = NOTHING_KNOWN,
 ): Matched {
   const matched = limitsOfKey(entry, key, facts, nowMs, ofRequest, known)
+  const { name, billingDay: template } = entry.rule
+  if (template !== undefined) {
+    const given = expandText(template, name, facts, descriptorText)
+    const billingDay = matched.override?.billingDay ?? (given.type === 'key' ? given.key : '')
+    Object.assign(matched, { billingDay })
+  }
   if (entry.grants !== undefined && (!known.includesGrants || matched.override !== undefined))
     addGrants(entry, matched, nowMs)
-  const { name, billingDay: template } = entry.rule
-  if (template === undefined) return matched
-  const given = expandText(template, name, facts, descriptorText)
-  const billingDay = matched.override?.billingDay ?? (given.type === 'key' ? given.key : '')
-  return Object.assign(matched, { billingDay })
+  return matched
 }
 
 function addGrants({ grants, counters }: CountedRule, matched: Matched, nowMs: number): void {
-  const { key, counter } = matched
+  const { key, counter, billingDay } = matched
   const tokens = grants?.find(key, nowMs)
   if (tokens === undefined || counter === undefined) return
   const limits = matched.limits ?? counters.get(counter)?.limits
-  Object.assign(matched, limits && raiseLimits(counter, limits, tokens))
+  Object.assign(matched, limits && limitsWithGrants({ counter, limits, billingDay }, tokens, nowMs))
 }
 
 function limitsOfKey(

@@ -80,6 +80,19 @@ export interface GrantedTokens {
   readonly byUnit: ReadonlyMap<string, number>
   /** Differs for different sums. */
   readonly name: string
+  /** Grants past `expiresMs` that may still apply. They are not in the sum. Absent if there are none. */
+  readonly expired?: readonly TimedGrant[]
+}
+
+/** A grant ends at `expiresMs`, unless a new billing day lengthens its period. */
+export interface TimedGrant {
+  readonly per: string
+  readonly amount: number
+  readonly expiresMs: number
+  /** When it ends, as far as this node knows. */
+  endMs: number
+  /** The counter and the billing day for which `endMs` is certain. */
+  knownFor: string | undefined
 }
 
 /** Who has changed a limit at run time, when and why. */

@@ -3,6 +3,7 @@ import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../book/rule-book.ts'
 import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
 import { combineRules, toRuleAnswer } from './combined-answer.ts'
+import { confirmGrants } from './confirm-grants.ts'
 import { correctedCounters } from './corrected-counters.ts'
 import {
   type AwaitsPermits,
@@ -127,6 +128,9 @@ export class VerdictMaker {
   *#decide(groups: readonly CheckGroup[], options: VerdictOptions): Flow<Verdict> {
     const { backend, nowMs, resets } = this.#dependencies
     const runner = new StepRunner(backend, nowMs)
+    for (const { checks } of groups) {
+      if (checks.some(hasOpenGrants)) yield* confirmGrants(checks.filter(hasOpenGrants), runner)
+    }
     const trials = groups.map((group) => this.#begin(group, groups.length > 1))
     // `flatMap` would take as long as a decision.
     const rules: RuleSteps[] = []
@@ -297,6 +301,10 @@ export class VerdictMaker {
       limits ?? this.#dependencies.book.coreRules.find(({ name }) => name === rule)?.limits ?? []
     )
   }
+}
+
+function hasOpenGrants(check: PreparedCheck): check is CountedCheck {
+  return check.type === 'counted' && check.matched.confirmGrants !== undefined
 }
 
 /** Whether the group is known to be refused. Rules in shadow mode refuse nothing. */

@@ -161,7 +161,11 @@ export class RuleEvaluator {
   #decide(group: CheckGroup): RuleCheckResult | Promise<RuleCheckResult> {
     const only = group.checks.length === 1 && !group.listsRules ? group.checks[0] : undefined
     if (only?.type === 'answered') return only.answer
-    if (only !== undefined && this.verdicts.isSingleStep(only.request)) {
+    if (
+      only !== undefined &&
+      !only.matched.confirmGrants &&
+      this.verdicts.isSingleStep(only.request)
+    ) {
       const { matched, request } = only
       const result = this.#backend.check(request)
       const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched)

@@ -18,7 +18,7 @@ import {
   type RefusedGrant,
   refusal,
 } from './grant-period.ts'
-import { describeAmount, describeGrant, type GrantView, grantViewOf } from './grant-view.ts'
+import { describeAmount, describeGrant, endOf, type GrantView, grantViewOf } from './grant-view.ts'
 
 /** Including those that have ended and are still kept. */
 const GRANTS_MAX = 500_000
@@ -103,8 +103,10 @@ export class GrantEditor {
         `${name} exists already, with ${describeAmount(grant)}: ${fix}`,
       )
     if (grant.revoked) return { grant, warnings: [`${name} is revoked: ${fix}`] }
-    const hasEnded = Date.parse(grant.expires) <= this.#limits.nowMs()
-    return { grant, warnings: hasEnded ? [`${name} ended at ${grant.expires}: ${fix}`] : [] }
+    const limits = this.#limits
+    const end = endOf(grant, entryIdOf(request, limits.rule(grant.rule), limits.ids), limits)
+    const hasEnded = Date.parse(end) <= limits.nowMs()
+    return { grant, warnings: hasEnded ? [`${name} ended at ${end}: ${fix}`] : [] }
   }
 
   /** `decide` is called again if another node changes the grant before the result is stored. */
@@ -148,13 +150,14 @@ export class GrantEditor {
   }
 
   async #sweep(): Promise<void> {
-    const { store, grants } = this.#limits
+    const { store, grants, book } = this.#limits
     const nowMs = this.#limits.nowMs()
     if (nowMs < this.#nextSweepMs) return
     this.#nextSweepMs = nowMs + SWEEP_PAUSE_MS
     const removals: ConditionalChange[] = []
-    for (const { entryId: id, expiresMs } of grants.all.values()) {
-      if (nowMs < expiresMs + KEPT_MS) continue
+    const billed = book.definitions.filter((rule) => rule.billingDay).map(({ name }) => name)
+    for (const { entryId: id, grant, expiresMs, latestEndMs } of grants.all.values()) {
+      if (nowMs < (billed.includes(grant.rule) ? latestEndMs : expiresMs) + KEPT_MS) continue
       removals.push({ id, value: null, replaces: store.get(id)?.stamp ?? null })
       if (removals.length === SWEPT_MAX) break
     }

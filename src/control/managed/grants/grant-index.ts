@@ -1,13 +1,17 @@
+import { sumOfGrants } from '../../../rules/book/key-grants.ts'
 import { canonicalKey } from '../../../rules/book/override-table.ts'
-import type { GrantedTokens, KeyGrants } from '../../../rules/book/run-time-limits.ts'
+import type { GrantedTokens, KeyGrants, TimedGrant } from '../../../rules/book/run-time-limits.ts'
+import { BILLING_UNITS, isBillingUnit } from '../../../rules/values/billing-calendar.ts'
+import { DAY_MS } from '../../../rules/values/calendar-unit.ts'
 import type { KeyedRule } from '../limit-entry.ts'
 import type { LimitIds } from '../limit-ids.ts'
 import { type Grant, plainKey, targetOfGrant } from './grant.ts'
 
-export interface IndexedGrant {
+export interface IndexedGrant extends TimedGrant {
   readonly entryId: string
   readonly grant: Grant
-  readonly expiresMs: number
+  /** With any billing day, it has ended by then. */
+  readonly latestEndMs: number
 }
 
 /** All grants, also those that have ended. A key without a grant needs no memory here. */
@@ -32,8 +36,19 @@ export class GrantIndex {
       this.all.delete(entryId)
     }
     if (grant === undefined) return
-    const { rule, expires } = grant
-    const indexed = { entryId, grant, expiresMs: Date.parse(expires) }
+    const { rule, per, amount } = grant
+    const expiresMs = Date.parse(grant.expires)
+    const latestEndMs = expiresMs + longestDelayMs(per)
+    const indexed = {
+      entryId,
+      grant,
+      per,
+      amount,
+      expiresMs,
+      latestEndMs,
+      endMs: expiresMs,
+      knownFor: undefined,
+    }
     const ofRule = this.rules.get(rule) ?? new GrantsOfRule(this.#ruleNamed(rule), this.#ids)
     this.rules.set(rule, ofRule)
     this.all.set(entryId, indexed)
@@ -83,7 +98,7 @@ class GrantsOfRule implements KeyGrants {
     const { grant } = indexed
     const id = this.#ids.idOf(targetOfGrant(grant), this.#rule)
     const ofKey = this.#byId.get(id) ?? { grants: [], sum: undefined }
-    this.#lastExpiryMs = Math.max(this.#lastExpiryMs, indexed.expiresMs)
+    this.#lastExpiryMs = Math.max(this.#lastExpiryMs, indexed.latestEndMs)
     ofKey.grants.push(indexed)
     ofKey.sum = undefined
     this.#byId.set(id, ofKey)
@@ -113,17 +128,21 @@ class GrantsOfRule implements KeyGrants {
   }
 }
 
-function sumAt(grants: readonly IndexedGrant[], nowMs: number): Sum {
-  const byUnit = new Map<string, number>()
+function sumAt(all: readonly IndexedGrant[], nowMs: number): Sum {
   let fromMs = 0
   let untilMs = Number.POSITIVE_INFINITY
-  for (const { grant, expiresMs } of grants) {
-    if (expiresMs <= nowMs) fromMs = Math.max(fromMs, expiresMs)
-    else if (!grant.revoked) {
-      untilMs = Math.min(untilMs, expiresMs)
-      byUnit.set(grant.per, (byUnit.get(grant.per) ?? 0) + grant.amount)
-    }
+  for (const atMs of all.flatMap(({ expiresMs, latestEndMs }) => [expiresMs, latestEndMs])) {
+    if (atMs <= nowMs) fromMs = Math.max(fromMs, atMs)
+    else untilMs = Math.min(untilMs, atMs)
   }
-  const tokens = byUnit.size === 0 ? undefined : { name: [...byUnit].join(), byUnit }
-  return { fromMs, untilMs, tokens }
+  const grants = all.filter(({ grant, latestEndMs }) => !grant.revoked && nowMs < latestEndMs)
+  if (grants.length === 0) return { fromMs, untilMs, tokens: undefined }
+  const sum = sumOfGrants(grants.filter(({ expiresMs }) => nowMs < expiresMs))
+  const expired = grants.filter(({ expiresMs }) => expiresMs <= nowMs)
+  return { fromMs, untilMs, tokens: expired.length === 0 ? sum : { ...sum, expired } }
+}
+
+/** A new billing day postpones a renewal by less than a period. */
+function longestDelayMs(per: string): number {
+  return isBillingUnit(per) ? BILLING_UNITS[per].months * 31 * DAY_MS : 0
 }

@@ -54,8 +54,6 @@ interface GrantPeriod {
 interface Renewal extends GrantPeriod {
   /** Present if the checks of the key have the given date. They may add a time to it. */
   readonly endOfChecksMs?: number
-  /** Whether `endMs` is midnight only because the request has no time. */
-  readonly lacksTime?: boolean
 }
 
 /** A calendar limit that the key has, or would have in one of the tiers. */
@@ -100,8 +98,6 @@ export async function findGrantPeriod(
   }
   const warnings = new Set(periods.flatMap((period) => period.warnings))
   const { endOfChecksMs } = periods.find((period) => period.endOfChecksMs !== undefined) ?? {}
-  if (endOfChecksMs === undefined && warnings.size === 0 && periods[0].lacksTime)
-    warnings.add(NO_TIME)
   const others = plans.filter((plan) => !quotas.some(({ matched }) => matched === plan))
   if (others.length > 0) {
     const tiers = others.map(({ tier }) => tier).join(', ')
@@ -235,14 +231,14 @@ async function findRenewal(
   const endMs = state.renewsMs
   const isStored = day === (matched.override?.billingDay ?? rule.billingDay?.text)
   const lacksTime = !isStored && DATE_ONLY.test(day)
-  if (counted.used === 0) return { per, endMs, lacksTime, warnings: [] }
+  if (counted.used === 0) return { per, endMs, warnings: [] }
   const { billing } = calendar
   const isExact = !mayBeEstimated(counted, billing)
   const isSameDate = lacksTime && isExact && isWithinDay(counted, account.billingDay, billing)
   if (isSameDate || counted.renewsMs === endMs)
     return { per, endMs, endOfChecksMs: counted.renewsMs, warnings: [] }
   const isOtherDay = isExact || Math.abs(counted.renewsMs - endMs) > billing.unitMs
-  return { per, endMs, lacksTime, warnings: isOtherDay ? [OTHER_DAY] : [] }
+  return { per, endMs, warnings: isOtherDay ? [OTHER_DAY] : [] }
 }
 
 /**
@@ -261,6 +257,5 @@ function isWithinDay({ renewsMs }: UsedLimit, day: number, billing: BillingPerio
 }
 
 const DATE_ONLY = /^\s*\d{4}-\d\d-\d\d\s*$/
-const REPLACE = 'revoke the grant and give one with another id'
-const OTHER_DAY = `the checks of this key had another billing day or time: if this one is wrong, ${REPLACE}`
-const NO_TIME = `the grant ends at midnight: if the billing day in the checks of this key has a time, ${REPLACE} and that time`
+const OTHER_DAY =
+  'the checks of this key had another billing day or time: if this one is wrong, revoke the grant and give one with another id'

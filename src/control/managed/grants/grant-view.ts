@@ -31,11 +31,12 @@ export interface GrantPage {
 }
 
 export function grantViewOf(
-  { revoked, ...grant }: Grant,
+  { revoked, ...stored }: Grant,
   write: EntryWrite,
   limits: ManagedLimits,
 ): GrantView {
   const { reason, author, stamp } = write
+  const grant = { ...stored, expires: endOf(stored, write.id, limits) }
   const state = revoked ? 'revoked' : stateOf(grant, limits)
   return {
     ...grant,
@@ -44,6 +45,11 @@ export function grantViewOf(
     author,
     changed: new Date(stamp.timestamp.wallMs).toISOString(),
   }
+}
+
+/** Later than `expires` if this node has seen that a new billing day lengthens the period. */
+export function endOf({ expires }: Grant, entryId: string, { grants }: ManagedLimits): string {
+  return new Date(grants.all.get(entryId)?.endMs ?? expires).toISOString()
 }
 
 function stateOf(grant: Grant, limits: ManagedLimits): GrantView['state'] {
@@ -69,9 +75,9 @@ export function listGrants(limits: ManagedLimits, filter: GrantFilter): GrantPag
   let position = 0
   const candidates =
     key === undefined ? all.values() : [...rules.values()].flatMap((one) => one.list(key))
-  for (const { entryId, grant, expiresMs } of candidates) {
+  for (const { entryId, grant, endMs } of candidates) {
     if (position++ < start || grant.rule !== (rule ?? grant.rule)) continue
-    if (key === undefined && (grant.revoked || expiresMs <= nowMs)) continue
+    if (key === undefined && (grant.revoked || endMs <= nowMs)) continue
     if (grants.length === limit) return { grants, next: `${position - 1}` }
     grants.push(grantViewOf(grant, limits.store.get(entryId) as EntryWrite, limits))
   }

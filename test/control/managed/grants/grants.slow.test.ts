@@ -148,13 +148,13 @@ test.each([
   expect(granted).toMatchObject({ grant: { expires: BILLING }, warnings: [] })
 })
 
-test('a time that the checks do not confirm gets a warning', async () => {
+test('a time that the checks contradict gets a warning', async () => {
   const cluster = await DisklessCluster.start(2, { rules: plans(TOGETHER) })
   const warningsOf = async (billing_day: string, id: string) => {
     const granted = await grant(cluster, { billing_day, id })
     return granted.type === 'edited' ? granted.warnings.join() : granted
   }
-  expect(await warningsOf('2026-01-17', 'unused')).toContain('ends at midnight')
+  expect(await warningsOf('2026-01-17', 'unused')).toBe('')
   await cluster.use(['acme'], 100, onPlan())
   expect(await warningsOf('2026-01-17T08:30:00Z', 'early')).toContain('another billing day')
   await cluster.deploy()
