@@ -11,7 +11,7 @@ import { tokensPerSecond } from './output.ts'
 const KEY = 'visitor'
 const HONEST_KEY = 'honest'
 /** The part of its limit that the honest key uses. */
-const HONEST_SHARE = 0.2
+const HONEST_SHARE = 0.8
 /** The demand is a multiple of the limit, as far as a laptop sends it without effort. */
 const DEMAND_FACTOR = 3
 const DEMAND_MAX = 600
