@@ -30,6 +30,8 @@ const STEADY_MS = 10_000
 const CALM_MS = 15_000
 /** Above this share of failed or inexact checks, customers notice. */
 const NOTICED_SHARE = 0.01
+const GOSSIP_TEXT =
+  'Pods copy their counts to each other in the background. Checks do not wait for that, but a killed pod loses the counts that it has not sent yet. On a steady day, the copying takes this long:'
 const LOSS_TEXT =
   'A lost packet makes the answer of an owner late, and another node decides. To see whether the pods also lack processor time, leave out --loss.'
 const USED_UP_TEXT =
@@ -104,12 +106,14 @@ export function forecastDeployment(
     findings: [
       ...unreached.findings,
       { subject: 'on a steady day', text: customersText(steady) },
-      // Late pods delay counts, too, and the parts of the delay would blame the protocol for that.
-      ...(steady.failed > NOTICED_SHARE ? [] : delayFindings(runs.map(({ gossip }) => gossip))),
       {
         subject: 'in the deployment',
         text: `It takes ${formatSeconds(deployment.ms - CALM_MS)}. ${customersText(deployment)}`,
       },
+      // Late pods delay counts, too, and the parts of the delay would blame the protocol for that.
+      ...(steady.failed > NOTICED_SHARE
+        ? []
+        : [{ text: GOSSIP_TEXT }, ...delayFindings(runs.map(({ gossip }) => gossip))]),
       ...(honestUseUpLimit ? [{ text: USED_UP_TEXT }] : []),
       ...advice(cluster, steady, deployment, honestUseUpLimit),
     ],

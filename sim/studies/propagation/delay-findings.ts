@@ -32,7 +32,7 @@ export function delayFindings(runs: readonly Deliveries[]): Finding[] {
   return [
     {
       subject: 'gossip',
-      text: `${who} of an admission after ${spreadText(runs.map(meanMs))} ms, and 99 of 100 times within ${formatMs(p99Ms(all))}${orExpired}.${missing > 0 ? ofMissing : ''}`,
+      text: `${who} of an admitted request after ${spreadText(runs.map(meanMs))} ms on average, and 99 of 100 times within ${formatMs(p99Ms(all))}${orExpired}.${missing > 0 ? ofMissing : ''}`,
     },
     { subject: 'why', text: reasonText(all) },
   ]
@@ -75,7 +75,7 @@ function reasonText(run: Deliveries): string {
   const sentences = [
     run.deliveries.some(({ reportMs }) => reportMs > 0) &&
       `Nodes admit at once within the overshoot, and their report to the owner adds ${average(({ reportMs }) => reportMs)}.`,
-    `A count waits ${average(atOwnerMs)} at its owner${isDeferred || areSentEarly(run) ? '' : ' for the next round'}, and the network takes ${average(({ networkMs }) => networkMs, sent)}.`,
+    `A count waits ${average(atOwnerMs)} at the key's owner${isDeferred || areSentEarly(run) ? '' : ' for the next round of gossip'}, and the network takes ${average(({ networkMs }) => networkMs, sent)}.`,
     isDeferred &&
       `A busy owner serves its ${run.nodes - 1} peers in turn, ${peersPerRound(run)} in each round, so each has its turn about every ${formatMs(passMs(run))}. ${formatPercent(deferred)} of the counts wait for more than one round.`,
     (isDeferred || areSentEarly(run)) && EARLY_TEXT,

@@ -31,6 +31,7 @@ async function convergence(options: string) {
   const report: Report = JSON.parse(terminal.printed[0] ?? '')
   return {
     averageMs: () => Number(columnOf(report, 'Time until all holders know', 'average')[1]),
+    texts: report.findings?.map(({ text }) => text).join(' '),
     lastFinding: report.findings?.at(-1)?.text,
     about: (name: string) => report.findings?.find(({ subject }) => subject === name)?.text ?? '',
   }
@@ -74,7 +75,8 @@ test.each([
 })
 
 test('the forecast of a deployment says how long the counts of its checks take', async () => {
-  const { about } = await convergence('--nodes 9 --rule api --checks 200/s --deploy 100%')
+  const { about, texts } = await convergence('--nodes 9 --rule api --checks 200/s --deploy 100%')
+  expect(texts).toMatch(/It takes .* Checks do not wait for that.* hold each key/)
   expect(about('gossip')).toContain('3 nodes hold each key')
   expect(about('why')).toContain('in turn')
 })
