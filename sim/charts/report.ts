@@ -49,7 +49,8 @@ export interface Figure {
 export interface Table {
   readonly title: string
   readonly caption?: string
-  readonly columns: readonly { readonly label: string }[]
+  /** Programs find a column by its `label`, which never changes. People see `heading`, if there is one. */
+  readonly columns: readonly { readonly label: string; readonly heading?: string }[]
   /** One cell per column. Numbers are printed unchanged, with thousands separators. */
   readonly rows: readonly (readonly Cell[])[]
 }

@@ -2,8 +2,9 @@ import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.t
 import { alignColumns, renderTable } from '../../src/base/terminal/table.ts'
 import type { Terminal } from '../../src/base/terminal/terminal.ts'
 import type { Finding, Report, Table } from '../charts/report.ts'
-import type { OwnCluster } from '../studies/forecast/own-cluster.ts'
+import { nodeCount, type OwnCluster } from '../studies/forecast/own-cluster.ts'
 import type { Study, StudyOptions, StudyProgress } from '../studies/study.ts'
+import { withSizeWarning } from '../studies/supported-size.ts'
 import { type CommandContext, commandLine } from './context.ts'
 import { formatDuration } from './output/format-number.ts'
 import { assertWritable, writeReportFiles } from './output/report-folder.ts'
@@ -33,7 +34,16 @@ export async function runStudy(
   const progress = progressTo(screen)
   const { title, lead, ...results } =
     (cluster && study.forecast?.run(cluster, options, progress)) ?? study.run(options, progress)
-  const report: Report = { title, lead, command: commandLine(context), ...results }
+  const largest =
+    cluster === undefined
+      ? (options.nodes ?? study.defaultNodesMax ?? nodesMin)
+      : nodeCount(cluster)
+  const report: Report = {
+    title,
+    lead: withSizeWarning(lead, largest),
+    command: commandLine(context),
+    ...results,
+  }
   screen.clear()
   if (json) terminal.print(JSON.stringify(withoutFigures(report)))
   else for (const line of reportLines(report, terminal)) terminal.print(line)
@@ -79,9 +89,9 @@ function tableLines(
   { title, columns, rows }: Table,
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
-  const heading = columns.map(({ label }) => label)
+  const headings = columns.map(({ label, heading = label }) => heading)
   const text = (cell: string | number) =>
     typeof cell === 'number' ? cell.toLocaleString('en-US') : cell
   const cells = rows.map((row) => row.map(text))
-  return [title, ...renderTable(heading, cells, terminal)]
+  return [title, ...renderTable(headings, cells, terminal)]
 }

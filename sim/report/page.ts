@@ -108,8 +108,8 @@ const PHONE_CELL = { fontPx: 13, paddingPx: 5 }
 
 /** Whether a table fits a phone if its cells are broken at every space. */
 function fitsPhone({ columns, rows }: Table): boolean {
-  const widths = columns.map(({ label }, index) => {
-    const texts = [label, ...rows.map((row) => cellText(row[index] ?? ''))]
+  const widths = columns.map(({ label, heading = label }, index) => {
+    const texts = [heading, ...rows.map((row) => cellText(row[index] ?? ''))]
     const words = texts.flatMap((text) => text.split(' '))
     return words.reduce((widest, word) => Math.max(widest, textWidth(word, PHONE_CELL.fontPx)), 0)
   })
@@ -121,10 +121,13 @@ function fitsPhone({ columns, rows }: Table): boolean {
 function tableSection(table: Table): string {
   const { title, caption, columns, rows } = table
   const isStacked = !fitsPhone(table)
-  const labels = columns.map(({ label }) => (isStacked ? ` data-label="${escapeHtml(label)}"` : ''))
+  const labels = columns.map(({ label, heading = label }) =>
+    isStacked ? ` data-label="${escapeHtml(heading)}"` : '',
+  )
   const sides = columns.map((_, index) => (NUMBER.test(`${rows[0]?.[index]}`) ? 'right' : 'left'))
   const heads = columns.map(
-    ({ label }, index) => `<th scope="col" class="${sides[index]}">${escapeHtml(label)}</th>`,
+    ({ label, heading = label }, index) =>
+      `<th scope="col" class="${sides[index]}">${escapeHtml(heading)}</th>`,
   )
   const body = rows.map((row) => {
     const cells = row.map(

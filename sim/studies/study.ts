@@ -10,6 +10,8 @@ export interface Study {
   readonly summary: string
   /** The smallest cluster that the study can use. */
   readonly nodesMin: number
+  /** Its largest cluster without `--nodes`. Needed only if that is above the supported size. */
+  readonly defaultNodesMax?: number
   /** The options that have an effect, in addition to seed and nodes. */
   readonly supportedOptions: readonly ('seeds' | 'onPartition' | 'nodesFrom' | 'keysPerS')[]
   run(options: StudyOptions, progress: StudyProgress): StudyReport

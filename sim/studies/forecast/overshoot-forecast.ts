@@ -33,6 +33,8 @@ import { unreachedLimitsOf } from './unreached-limits.ts'
 const DEFAULT_RUN_MS = 30_000
 /** A larger overshoot is recommended only if it saves a further such share of calm checks from waiting. */
 const GAIN_MIN = 0.15
+/** The released name of a column in JSON. */
+const BUSY_LABEL = 'of the demand'
 
 /** An overshoot, as far as it is in force. */
 interface Value {
@@ -98,16 +100,17 @@ function forecastOvershoot(
   const unreached = unreachedLimitsOf(cluster, rows[0]?.reachedLimits ?? [])
   const present = worstOf(rows, own)
   const upTo = isRange ? 'up to ' : ''
+  const busy = demand.type === 'log' ? 'the logged keys' : 'the busy key'
   const totals = rows.filter(({ value }) => !value.isPerNode)
   return {
     title: `Overshoot with ${isRange ? `${smallest} to ` : ''}${formatNumber(largest)} nodes`,
-    lead: `The nodes have ${ruleText(rule)}. ${demandText(cluster)} Besides this demand, ${CALM.keys} calm keys use ${formatPercent(CALM.ofLimit)} of their limit. The network has ${networkText(cluster)}.`,
+    lead: `The nodes have ${ruleText(rule)}. ${demandText(cluster)} Beside ${busy}, ${CALM.keys} calm keys use ${formatPercent(CALM.ofLimit)} of their limit. The network has ${networkText(cluster)}.`,
     unreachedLimits: unreached.texts,
     findings: [
       ...unreached.findings,
       {
         subject: `at present, overshoot ${written(own)}`,
-        text: `${upTo}${formatPercent(present.calmWaiting)} of the checks of calm keys wait for another node, and ${upTo}${formatPercent(present.demandWaiting)} of the demand. The largest excess is ${formatNumber(present.excess)}.`,
+        text: `${upTo}${formatPercent(present.calmWaiting)} of the checks of calm keys wait for another node, and ${upTo}${formatPercent(present.demandWaiting)} of the checks of ${busy}. The largest excess is ${formatNumber(present.excess)}.`,
       },
       {
         text: 'A key that asks all nodes at the same moment can get the whole overshoot above its limit.',
@@ -116,17 +119,18 @@ function forecastOvershoot(
       { subject: 'recommendation', ...recommend(cluster, rows, options), isConclusion: true },
     ],
     facts: [],
-    figures: [isRange ? sizesFigure(rows, values) : waitingFigure(totals)],
+    figures: [isRange ? sizesFigure(rows, values) : waitingFigure(totals, busy)],
     tables: [
-      tableOfRows('Checks that wait for another node, and excess in tokens', totals, isRange),
+      tableOfRows('Checks that wait for another node, and excess in tokens', totals, isRange, busy),
       tableOfRows(
         'The same with an overshoot for each node',
         rows.filter(({ value }) => value.isPerNode),
         isRange,
+        busy,
       ),
     ],
     method: [
-      `${networkMethod(cluster)} Nothing fails. Each request arrives at a random node, and all keys begin with unused limits. The excess is the most that a key has had above one of its limits, in any run.`,
+      `${networkMethod(cluster)} Nothing fails. Each request arrives at a random node, and all keys begin with unused limits. The excess is the most that a key has had above one of its limits, in any run, rounded up to whole tokens.`,
       'A bucket keeps the excess as a debt, and refuses the key until it is paid back. "Refusal by debt" is the longest such time in the runs. "At worst" is computed for a key that gets the whole overshoot. A window keeps no debt.',
       ...(demand.type === 'log' ? demand.notes : []),
       ...rule.notes,
@@ -174,7 +178,8 @@ function measure(
     nodes,
     calmWaiting: mean(runs.map((run) => run.calmWaiting)),
     demandWaiting: mean(runs.map((run) => run.demandWaiting)),
-    excess: roundTo(Math.max(...runs.map((run) => run.excess)), 1),
+    // A bucket refills in fractions. A request that lacks a fraction of a token is one too many.
+    excess: Math.ceil(roundTo(Math.max(...runs.map((run) => run.excess)), 6)),
     debtMs: Math.max(...runs.map((run) => run.debtMs)),
     reachedLimits: runs.flatMap((run) => run.reachedLimits),
     bound,
@@ -224,16 +229,20 @@ function debtText(ms: number): string {
   return formatSeconds(Math.round(ms))
 }
 
-function tableOfRows(title: string, rows: readonly Row[], isRange: boolean): Table {
-  return tableOf({ title }, rows, {
+function tableOfRows(title: string, rows: readonly Row[], isRange: boolean, busy: string): Table {
+  const table = tableOf({ title }, rows, {
     overshoot: ({ value }) => written(value),
     ...(isRange && { nodes: ({ nodes }: Row) => nodes }),
     'of calm keys': ({ calmWaiting }) => formatPercent(calmWaiting),
-    'of the demand': ({ demandWaiting }) => formatPercent(demandWaiting),
+    [BUSY_LABEL]: ({ demandWaiting }) => formatPercent(demandWaiting),
     'largest excess': ({ excess }) => excess,
     'refusal by debt': ({ debtMs }) => debtText(debtMs),
     'at worst': ({ boundDebtMs }) => debtText(boundDebtMs),
   })
+  const columns = table.columns.map(({ label }) =>
+    label === BUSY_LABEL ? { label, heading: `of ${busy}` } : { label },
+  )
+  return { ...table, columns }
 }
 
 function sizesFigure(rows: readonly Row[], values: readonly Value[]): Figure {
@@ -254,7 +263,7 @@ function sizesFigure(rows: readonly Row[], values: readonly Value[]): Figure {
   }
 }
 
-function waitingFigure(rows: readonly Row[]): Figure {
+function waitingFigure(rows: readonly Row[], busy: string): Figure {
   const points = (field: 'calmWaiting' | 'demandWaiting') =>
     rows.map((row) => ({ x: row.value.tokens, y: 100 * row[field] }))
   return {
@@ -266,7 +275,7 @@ function waitingFigure(rows: readonly Row[]): Figure {
       y: { title: '% of the checks' },
       series: [
         { name: 'calm keys', points: points('calmWaiting') },
-        { name: 'the demand', points: points('demandWaiting') },
+        { name: busy, points: points('demandWaiting') },
       ],
     }),
   }

@@ -19,6 +19,7 @@ import {
 } from './demand.ts'
 import { type Probe, runFault, seedsFrom } from './fault-run.ts'
 import {
+  EXAMPLE_RULE,
   formatSeconds,
   heartbeatsPerRun,
   networkMethod,
@@ -81,7 +82,8 @@ export function forecastSplit(
     cluster,
     healthy.runs.map((run) => run.reachedLimits),
   )
-  const advice = policyAdvice(costs, rule.counter.onPartition ?? 'majority', rule.label)
+  const place = rule === EXAMPLE_RULE ? undefined : rule.label
+  const advice = policyAdvice(costs, rule.counter.onPartition ?? 'majority', place)
   return {
     title: `A split of ${formatSeconds(splitMs)} in a cluster of ${nodeCount(cluster)}`,
     lead: `The nodes split into sides of ${sidesText(cluster)}, with ${ruleText(rule)}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,

@@ -166,7 +166,7 @@ function findingsOf(
   })
   return [
     ...costs.map(({ policy, text }) => ({ subject: policy, text })),
-    ...policyAdvice(costs, 'majority', 'a rule without on_partition'),
+    ...policyAdvice(costs, 'majority'),
   ]
 }
 

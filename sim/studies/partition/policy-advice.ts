@@ -45,19 +45,16 @@ export function adviceByAim(costs: readonly PolicyCosts[]): Finding[] {
 
 /**
  * Says which policy suits which aim, with the line for the rules file. `present` is the policy of the
- * rule, which stays if no other one is better. `place` names the rule.
+ * rule, which stays if no other one is better. `place` names the rule, and is absent if the user has given none.
  */
 export function policyAdvice(
   costs: readonly PolicyCosts[],
   present: OnPartition,
-  place: string,
+  place?: string,
 ): Finding[] {
   if (costs.length < 2) return []
   const balanced = choose(lowest(costs, errors), present)
-  const change =
-    balanced === present
-      ? `This is the present policy of ${place}:`
-      : `To change from ${present}, put this line into ${place}:`
+  const change = changeText(present, balanced, place)
   return [
     ...adviceByAim(costs),
     {
@@ -65,6 +62,14 @@ export function policyAdvice(
       code: `on_partition: ${balanced}`,
     },
   ]
+}
+
+function changeText(present: OnPartition, advised: OnPartition, place?: string): string {
+  if (place === undefined)
+    return 'This result is for an example; --rules FILE simulates your own rule. A rule chooses the policy with this line:'
+  return advised === present
+    ? `This is the present policy of ${place}:`
+    : `To change from ${present}, put this line into ${place}:`
 }
 
 function errors({ aboveLimit, refusedWrongly }: PolicyCosts): number {

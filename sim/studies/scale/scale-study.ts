@@ -26,14 +26,16 @@ const EXPECTED_ACCURACY: ReadonlyMap<number, number> = new Map([
 /** Sizes around the one above which only some nodes hold each key, and larger ones. */
 const REPLICATION_CLUSTER_SIZES = [4, 8, 9, 32, 100]
 const KEYS_PER_NODE = 100
+const DEFAULT_NODES_MAX = 1_000
 
 /** Measures accuracy and costs of larger and larger clusters. */
 export const scaleStudy: Study = {
   name: 'scale',
   summary: 'accuracy and costs of 1 to 1,000 nodes with 10,000 checks per second each',
   nodesMin: 1,
+  defaultNodesMax: DEFAULT_NODES_MAX,
   supportedOptions: [],
-  run({ seed, nodes: nodesMax = 1_000 }, progress) {
+  run({ seed, nodes: nodesMax = DEFAULT_NODES_MAX }, progress) {
     const smaller = [...EXPECTED_ACCURACY.keys()].filter((nodes) => nodes < nodesMax)
     const sizes = [...smaller, nodesMax]
     const replicationSizes = REPLICATION_CLUSTER_SIZES.filter((nodes) => nodes <= nodesMax)

@@ -227,6 +227,13 @@ test.each([
   expect(terminal.errors.join('\n')).toContain(reason)
 })
 
+test('without a rules file, the advice for splits names no rule to edit', async () => {
+  const report = await reportOf('partition --split 2,1 --for 1s')
+  const advice = report.findings?.find(({ code }) => code?.startsWith('on_partition'))
+  expect(advice?.text).toContain('--rules FILE')
+  expect(advice?.text).not.toContain('example rule')
+})
+
 test('an overshoot lets fewer checks wait, and no key exceeds it', async () => {
   const report = await reportOf('overshoot --rules RULES --rule quick --nodes 3 --for 10s')
   const column = (label: string) =>
@@ -252,9 +259,11 @@ test('a range of sizes compares overshoots for each node, with the refusal that 
   expect(column('at worst').slice(0, 3)).toEqual(['0.05 s', '0.1 s', '0.2 s'])
   const seconds = column('refusal by debt').map((cell) => Number.parseFloat(`${cell}`))
   expect(Math.max(...seconds)).toBeGreaterThan(0)
-  expect(seconds).toEqual(
-    column('largest excess').map((one) => expect.closeTo(Number(one) / 20, 1.7)),
-  )
+  expect(column('largest excess')).toEqual(seconds.map((one) => Math.ceil(one * 20)))
+  expect(report.tables[1]?.columns).toContainEqual({
+    label: 'of the demand',
+    heading: 'of the busy key',
+  })
   expect(report.findings?.at(-1)?.code).toMatch(/^overshoot: \d\/node$/)
 })
 
