@@ -34,13 +34,14 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
     },
   )
   const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
-  for (const shown of examplesOf(page, 'text').join('').split('…')) {
-    expect(inOneLine(partition)).toContain(inOneLine(shown))
+  const printed = [partition, overshoot]
+  for (const [index, output] of examplesOf(page, 'text').entries()) {
+    for (const shown of output.split('…'))
+      expect(inOneLine(printed[index] ?? '')).toContain(inOneLine(shown))
   }
   expect(logged).toContain('50 requests of 1 key')
   expect(inOneLine(convergence ?? '')).toContain('serves its 23 peers in turn')
   expect(convergence).toContain('--gossip-interval-ms')
   expect(inOneLine(deployment ?? '')).toContain('may use 100m, and 6 are replaced at a time')
-  expect(overshoot).toContain('largest excess')
   expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
 }, 900_000)

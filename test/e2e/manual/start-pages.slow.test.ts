@@ -44,7 +44,7 @@ test('each step of the first limit prints what the page shows', async () => {
   const [start, ...commands] = examplesOf(page, 'sh')
   const outputs = examplesOf(page, 'text')
   expect(start).toBe('npm start -- --rules rules.yaml\n')
-  expect([commands.length, outputs.length]).toEqual([4, 4])
+  expect([commands.length, outputs.length]).toEqual([5, 5])
 
   let nodes = await startDev('--rules', write('rules.yaml', examplesOf(page, 'yaml').join('')))
   for (const [index, command] of commands.entries()) {
@@ -52,7 +52,8 @@ test('each step of the first limit prints what the page shows', async () => {
     const [listen, admin] = [nodes[0]?.http, nodes[0]?.admin].map((url = '') => new URL(url).host)
     const weir = `WEIR_LISTEN=${listen} WEIR_ADMIN=${admin} '${process.execPath}' '${WEIR_COMMAND}'`
     const line = withPortsOf(nodes, command).replace('npx weir', weir)
-    expect(await runInShell(line)).toMatch(patternOf(outputs[index] ?? ''))
+    // An answer in JSON has no line break at its end.
+    expect(`${await runInShell(line)}\n`).toMatch(patternOf(outputs[index] ?? ''))
   }
 })
 
@@ -80,6 +81,6 @@ test('the applications for Express and Fastify refuse the 21st request', async (
 
 /** In an output of the page, ` ...` is any text within a line. */
 function patternOf(output: string): RegExp {
-  const parts = output.split(' ...').map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
+  const parts = output.split(/ \.\.\. ?/).map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
   return new RegExp(`^${parts.join('.*')}`)
 }
