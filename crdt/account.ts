@@ -23,4 +23,6 @@ export interface UsedLimit {
 
 export interface UsedPeriod extends Period {
   readonly used: number
+  /** Present if `used` may lack counts for which a table had no room. */
+  readonly tableWasFull?: true
 }

@@ -247,6 +247,17 @@ export function encodeEndedPeriods(decisions: readonly ForwardedDecision[]): num
   return flat
 }
 
+/** Two numbers for each ended period with `tableWasFull`: the indexes of its decision and its limit. */
+export function encodeIncompletePeriods(decisions: readonly ForwardedDecision[]): number[] {
+  const flat: number[] = []
+  decisions.forEach(({ usage }, at) => {
+    usage?.forEach(({ previous }, limit) => {
+      if (previous?.tableWasFull) flat.push(at, limit)
+    })
+  })
+  return flat
+}
+
 /** Adds the optional fields at the end of the frame to the decisions. */
 export function decodeDecisionOptions(
   frame: FrameReader,
@@ -262,7 +273,17 @@ export function decodeDecisionOptions(
   const periods = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeEndedPeriod))
   for (const { at, limit, previous } of periods ?? [])
     Object.assign(itemAt(itemAt(decisions, at).usage ?? [], limit), { previous })
+  const incomplete = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIncompletePeriod))
+  for (const { at, limit } of incomplete ?? []) {
+    const { previous } = itemAt(itemAt(decisions, at).usage ?? [], limit)
+    if (previous === undefined) throw new MalformedFrameError()
+    Object.assign(previous, { tableWasFull: true })
+  }
   return decisions
+}
+
+function decodeIncompletePeriod(item: FrameReader) {
+  return { at: decodeIndex(item), limit: item.uint(RULE_LIMITS_MAX - 1) }
 }
 
 function decodeEndedPeriod(item: FrameReader) {

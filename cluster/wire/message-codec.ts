@@ -35,6 +35,7 @@ import {
   encodeChecks,
   encodeDecisions,
   encodeEndedPeriods,
+  encodeIncompletePeriods,
   encodeLeases,
   encodeUsages,
   hasOptions,
@@ -192,7 +193,8 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
       if (decisions.every(({ lease, usage }) => (lease ?? usage) === undefined)) return head
       const fields = withOptionalField([...head, encodeLeases(decisions)], encodeUsages(decisions))
-      return withOptionalField(fields, encodeEndedPeriods(decisions))
+      const withPeriods = withOptionalField(fields, encodeEndedPeriods(decisions))
+      return withOptionalField(withPeriods, encodeIncompletePeriods(decisions))
     }
     case 'digest':
     case 'repair':

@@ -34,7 +34,7 @@ export function usageOf(
   const row = store.table.find(key.hi, key.lo)
   const byCounts = present === undefined ? state.exactUseOf(key, nowMs) : undefined
   const others = state.tables?.otherRows(store, key) ?? []
-  return state.rule.limits.map((_, index): UsedLimit => {
+  const usage = state.rule.limits.map((_, index): UsedLimit => {
     const limit = store.limits[index] as Limit
     if (hasBillingDay(limit))
       return billingUsage({ store, row }, index, others, present !== undefined, billingDay, nowMs)
@@ -43,6 +43,11 @@ export function usageOf(
     const previous = previousUnit(limit, [{ store, row }, ...others], nowMs)
     return { used: Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(tokens)), renewsMs, previous }
   })
+  for (const { previous } of usage) {
+    if (previous && store.eviction.lostKeys.hasSince(key.hi, key.lo, previous.startMs))
+      Object.assign(previous, { tableWasFull: true })
+  }
+  return usage
 }
 
 /**

@@ -27,6 +27,8 @@ export interface LimitUsage {
   readonly previous?: EndedPeriod
   /** Present if `previous` began or ended on another billing day. Its use may have been shown with another `end`. */
   readonly billingDayChanged?: true
+  /** Present if `previous.used` may be too low, because a full table has dropped counts of the key. */
+  readonly tableWasFull?: true
 }
 
 /** The period before the running one. */
@@ -81,6 +83,7 @@ export function toUsage(states: readonly LimitState[], matched: Matched): LimitU
     }
     if (granted > 0) Object.assign(usage, { granted })
     if (previous !== undefined) Object.assign(usage, { previous: toEndedPeriod(previous) })
+    if (previous?.tableWasFull) Object.assign(usage, { tableWasFull: true })
     const { algorithm } = policy
     const periods = algorithm?.type === 'calendar-window' && algorithm.calendar.billing
     if (!periods) return usage

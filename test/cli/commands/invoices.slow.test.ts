@@ -144,15 +144,21 @@ test('writes keys as text for a spreadsheet, and as they are for programs', asyn
 })
 
 /** A node whose clock jumps to the date of each call. */
-async function customers() {
+async function customers(options: { keysMax?: number; rules?: object } = {}) {
   let nowMs = Date.parse('2027-03-01')
   const node = await nodes.create({
     ...SMALL_TABLES,
     rules: planRules(),
+    ...options,
     clock: { nowMs: () => nowMs },
   })
   const url = await node.listen('127.0.0.1:0')
   return {
+    async evicted() {
+      nowMs += 500
+      const metrics = await (await fetch(`${url}/metrics`)).text()
+      return Number(/^rate_limiter_keys_evicted_total\S* (\d+)/m.exec(metrics)?.[1])
+    },
     async use(date: string, key: string, since: string, cost: number) {
       nowMs = Date.parse(date)
       await node.check(planCheck(key, 'pro', since, cost))
@@ -189,4 +195,28 @@ test.each([
   ])
   await use('2027-06-26', 'acme', since, 3)
   expect(await rows('2027-07-26', ['acme'], since)).toEqual([expect.stringMatching(/,3,$/)])
+})
+
+test.each([
+  ['billing days', planRules()],
+  ['the calendar', JSON.parse(JSON.stringify(planRules('UTC', { billing_day: undefined })))],
+])('counts and notes each key that a full table has evicted, with %s', async (_, rules) => {
+  const { use, rows, evicted } = await customers({ keysMax: 100, rules })
+  const since = '2027-01-10'
+  const keys = Array.from({ length: 90 }, (_, at) => `c${at}`)
+  const read = (date: string) => rows(date, [...keys, 'idle'], since)
+  const noted = (all: string[]) => all.filter((row) => !/^(c.*,7|idle.*,0),$/.test(row))
+  for (const key of keys) await use('2027-03-20', key, since, 7)
+  expect(noted(await read('2027-04-11'))).toEqual([])
+
+  for (let at = 0; at < 30; at++) await use('2027-04-12', `once${at}`, since, 1)
+  const lost = noted(await read('2027-04-13'))
+  expect(lost).toEqual(Array(20).fill(expect.stringContaining(',0,a table was full')))
+  await expect.poll(evicted, { timeout: 10_000 }).toBe(20)
+
+  const key = lost[0]?.split(',')[0] as string
+  await use('2027-04-14', key, since, 3)
+  expect(await rows('2027-04-15', [key], since)).toEqual([lost[0]])
+  await use('2027-05-20', key, since, 4)
+  expect(await rows('2027-06-11', [key], since)).toEqual([expect.stringMatching(/,4,$/)])
 })

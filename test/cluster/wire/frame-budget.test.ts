@@ -149,7 +149,12 @@ function forwardWithAccounts(): Message {
 }
 
 function replyWithUsages(limits: number): Message {
-  const previous = { used: INTEGER_MAX, startMs: YEAR_3000_MS, endMs: YEAR_3000_MS }
+  const previous = {
+    used: INTEGER_MAX,
+    startMs: YEAR_3000_MS,
+    endMs: YEAR_3000_MS,
+    tableWasFull: true,
+  } as const
   const usage = times(limits, () => ({ used: INTEGER_MAX, renewsMs: YEAR_3000_MS, previous }))
   const numbers = {
     limit: 0,

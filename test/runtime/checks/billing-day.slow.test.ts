@@ -383,3 +383,20 @@ describe('a change of the plan in mid-month', () => {
     },
   )
 })
+
+test('with full tables, each node shows the right ended period or marks it', async () => {
+  const cluster = await MemoryCluster.startWithRoom(3, monthly(), 100)
+  const keys = Array.from({ length: 90 }, (_, at) => `c${at}`)
+  const since = '2026-05-10'
+  await skipTo(cluster, '2027-03-20')
+  for (const key of keys) await cluster.check(planCheck(key, 'free', since, 7))
+  await skipTo(cluster, '2027-04-12')
+  for (const key of keys) await cluster.check(planCheck(`once-${key}`, 'free', since))
+  await skipTo(cluster, '2027-04-13')
+  for (const { checks } of cluster.nodes) {
+    const read = await cluster.until(checks.usage({ ...use(since, 0), keys }))
+    const quotas = 'code' in read ? [] : read.map(({ usage }) => usage?.[0])
+    const wrong = quotas.filter((quota) => quota?.previous?.used !== 7)
+    expect(new Set(wrong.map((quota) => quota?.tableWasFull))).toEqual(new Set([true]))
+  }
+})

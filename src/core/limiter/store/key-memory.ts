@@ -1,6 +1,11 @@
 import type { DebtRings } from '../../../../crdt/fold.ts'
 import { SliceDigest } from '../../../../crdt/slice-digest.ts'
-import { type Column, SlicedCounters } from '../../../../crdt/sliced-counter.ts'
+import {
+  type Column,
+  oldestLive,
+  SlicedCounters,
+  sliceAt,
+} from '../../../../crdt/sliced-counter.ts'
 import { DatesColumn } from '../../../../crdt/use-dates.ts'
 import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import type { RefusedKeys } from '../fair/refused-keys.ts'
@@ -9,6 +14,7 @@ import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
 import { IssuedLeases } from './issued-leases.ts'
 import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
+import { LostKeys } from './lost-keys.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
 import { OverfilledKeys } from './overfilled-keys.ts'
 import { datedLimit, rowLayout } from './row-layout.ts'
@@ -54,7 +60,7 @@ export class KeyMemory {
   readonly dirtyKeys: DirtyKeys
   readonly issuedLeases = new IssuedLeases()
   readonly acknowledgements = new AcknowledgementTracker()
-  readonly eviction = new Eviction()
+  readonly eviction: Eviction
   /** The share of the limit that each key has during a partition. */
   readonly partitionShares = new Map<number, KeyShare>()
   /** For each key with a share: how many tokens this node has admitted during the partition. */
@@ -77,19 +83,24 @@ export class KeyMemory {
     debts: undefined as DebtRings | undefined,
   }
 
-  /** The slices of `limits` are those of all keys. */
+  /** The slices of `limits` are those of all keys. All tables of a rule share `lostKeys`. */
   constructor(
     name: string,
     limits: readonly Limit[],
     actors: ActorTable,
     { keysMax, gossipIntervalMs, earlyFlushBurstShare, onFlushRequest }: KeyMemoryOptions,
     hasIndividualLimits = false,
+    lostKeys = new LostKeys(keysMax),
   ) {
     const layout = rowLayout(limits, hasIndividualLimits)
     const { unsentTokensOffset, ringOffsets, limitsOffset, rowDoubles } = layout
     const stride = rowDoubles * 2
     this.name = name
     this.actors = actors
+    this.eviction = new Eviction(
+      lostKeys,
+      limits.some(({ calendar }) => calendar !== undefined),
+    )
     this.rowDoubles = rowDoubles
     this.doubles = new Float64Array(reserve(keysMax * rowDoubles * Float64Array.BYTES_PER_ELEMENT))
     const words = new Uint32Array(this.doubles.buffer)
@@ -167,6 +178,7 @@ export const EVICTION_SCAN_ROWS = 64
 interface EvictionStore {
   readonly table: KeyTable
   readonly limits: readonly Limit[]
+  readonly counters: readonly SlicedCounters[]
   ofKey(key: number): EvictionStore
   conservativeLevel(key: number, limit: number, nowMs: number): number
 }
@@ -174,13 +186,25 @@ interface EvictionStore {
 /**
  * Clock eviction without reference bits: the hand examines some rows and evicts the key that has
  * used the smallest share of its limits. A key that is being refused is never evicted, because it
- * would get its burst a second time.
+ * would get its burst a second time. Among unused keys, those with the usage of an ended period go last.
  */
-class Eviction {
+export class Eviction {
+  readonly lostKeys: LostKeys
+  readonly #hasQuota: boolean
   #clockHand = 0
   #evictedCount = 0
 
-  /** Number of live keys evicted so far. */
+  constructor(lostKeys: LostKeys, hasQuota: boolean) {
+    this.lostKeys = lostKeys
+    this.#hasQuota = hasQuota
+  }
+
+  /** Records that the table has no room for counts of this key. */
+  recordLoss(hi: number, lo: number, nowMs: number): void {
+    if (this.#hasQuota) this.lostKeys.add(hi, lo, nowMs)
+  }
+
+  /** Number of keys evicted so far that had tokens in use, or the usage of an ended period. */
   get evictedCount(): number {
     return this.#evictedCount
   }
@@ -190,18 +214,49 @@ class Eviction {
     let victim = NO_ROW
     let least = Number.POSITIVE_INFINITY
     const rows = store.table.highWaterRow
+    const oldest = this.#hasQuota ? oldestReportedSlices(store, nowMs) : NO_SLICES
     for (let step = 0; step < Math.min(EVICTION_SCAN_ROWS, rows); step++) {
       this.#clockHand = this.#clockHand + 1 < rows ? this.#clockHand + 1 : 0
       if (this.#clockHand === excluded || !store.table.hasFlag(this.#clockHand, HEAD)) continue
+      // Only a key that holds nothing is a better choice now. That is cheaper to rule out than a level.
+      if (least === 0 && hasCountsFrom(store, this.#clockHand, oldest)) continue
       const used = usedShare(store.ofKey(this.#clockHand), this.#clockHand, nowMs)
+      if (used === 0 && !hasCountsFrom(store, this.#clockHand, oldest)) return this.#clockHand
       if (used >= least) continue
       least = used
       victim = this.#clockHand
-      if (used === 0) break
     }
-    if (victim !== NO_ROW && least > 0) this.#evictedCount += 1
+    if (victim === NO_ROW) return victim
+    this.#evictedCount += 1
+    this.recordLoss(store.table.hi(victim), store.table.lo(victim), nowMs)
     return victim
   }
+}
+
+const NO_SLICES: readonly undefined[] = []
+
+/** For each quota, the oldest slice that can count its ended period. With billing days, any slice can. */
+function oldestReportedSlices({ limits }: EvictionStore, nowMs: number): (number | undefined)[] {
+  return limits.map((limit) => {
+    if (limit.calendar === undefined) return undefined
+    const current = sliceAt(limit, nowMs)
+    return limit.calendar.billing === undefined ? current - 1 : oldestLive(limit, current)
+  })
+}
+
+function hasCountsFrom(
+  { table, counters }: EvictionStore,
+  key: number,
+  oldest: readonly (number | undefined)[],
+): boolean {
+  for (let limit = 0; limit < oldest.length; limit++) {
+    const slice = oldest[limit]
+    if (slice === undefined) continue
+    for (let row = key; row !== NO_ROW; row = table.next(row)) {
+      if ((counters[limit] as SlicedCounters).isLive(row, slice)) return true
+    }
+  }
+  return false
 }
 
 /** Used share of the burst, the maximum of all limits; infinite if no token is left. */

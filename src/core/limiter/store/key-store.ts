@@ -18,7 +18,7 @@ import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
 import { removeExtraCharges } from './extra-charges.ts'
 import type { IssuedLeases } from './issued-leases.ts'
-import type { KeyMemory, KeyShare } from './key-memory.ts'
+import type { Eviction, KeyMemory, KeyShare } from './key-memory.ts'
 import {
   ACTING,
   CREDIT,
@@ -202,7 +202,10 @@ export class KeyStore implements Buckets {
     )
   }
 
-  /** Number of live keys evicted so far. */
+  get eviction(): Eviction {
+    return this.#memory.eviction
+  }
+
   get evicted(): number {
     return this.#memory.eviction.evictedCount
   }
@@ -471,7 +474,10 @@ export class KeyStore implements Buckets {
     if (this.table.hasFlag(key, PARTITION_MULTIPLIED))
       this.#memory.admittedInPartition.set(key, this.admittedInPartition(key) + cost)
     const row = this.ensureActorRow(key, SELF, nowMs)
-    if (row === NO_ROW) return
+    if (row === NO_ROW) {
+      this.eviction.recordLoss(this.table.hi(key), this.table.lo(key), nowMs)
+      return
+    }
     for (let index = 0; index < this.limits.length; index++) {
       const slice = sliceToCount(this.limits[index] as Limit, this, key, index, nowMs)
       const rise = (this.counters[index] as SlicedCounters).add(row, slice, cost)

@@ -121,13 +121,18 @@ export class CountsMerger {
     const entries = this.#overlapping
     this.#overlapping = undefined
     const tokens = entries?.merge(nowMs) ?? 0
-    if (entries?.dropped) this.#drop(entries.dropped)
+    if (entries?.dropped) this.#dropOfKey(entries.store, entries.key, entries.dropped, nowMs)
     if (entries === undefined || tokens === 0) return
     const { store, key, isCredit } = entries
     this.#result.raised += 1
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
     else this.#onUse(store.tableName, store.table.hi(key), store.table.lo(key))
     if (!store.table.hasFlag(key, ACTING)) noteUse(store, key, tokens, isCredit, nowMs)
+  }
+
+  #dropOfKey({ eviction, table }: KeyStore, key: number, entries: number, nowMs: number): void {
+    eviction.recordLoss(table.hi(key), table.lo(key), nowMs)
+    this.#drop(entries)
   }
 
   #drop(entries: number): void {
@@ -171,8 +176,10 @@ export class CountsMerger {
       const hasNoMaximum = isCredit || this.#actors.scope(actor).isSummary
       if (!this.#isPlausible(store, block, at, hasNoMaximum, nowMs)) return
       const key = store.ensureKeyIfRoom(hi, lo, actor)
-      if (key === NO_ROW) this.#drop(1)
-      else this.#mergeIntoKey(store, key, actor, block, at, nowMs)
+      if (key === NO_ROW) {
+        store.eviction.recordLoss(hi, lo, nowMs)
+        this.#drop(1)
+      } else this.#mergeIntoKey(store, key, actor, block, at, nowMs)
     }
   }
 
@@ -193,7 +200,7 @@ export class CountsMerger {
     }
     const row = store.ensureActorRowIfRoom(key, actor)
     if (row === NO_ROW) {
-      this.#drop(1)
+      this.#dropOfKey(store, key, 1, nowMs)
       return
     }
     mergeDates(store, row, block, at, nowMs)

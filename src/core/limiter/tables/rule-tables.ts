@@ -24,6 +24,7 @@ import type { ActorTable } from '../store/actor-table.ts'
 import { KeyMemory } from '../store/key-memory.ts'
 import { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
+import { LostKeys } from '../store/lost-keys.ts'
 import { reorderKey, reorderTable } from '../store/reorder-counts.ts'
 import {
   addsHistories,
@@ -81,6 +82,7 @@ const TABLES_WITH_FINE_HISTORIES_MAX = SHARED_TABLES_MAX / 2
 export class RuleTables implements KeyTables {
   readonly #actors: ActorTable
   readonly #options: RuleStateOptions
+  readonly #lostKeys: LostKeys
   readonly #onTablesChanged: () => void
   readonly #hashers: { readonly everywhere: KeyHasher; readonly inRegion: KeyHasher }
   /** The state with the limits of the rule itself. */
@@ -118,6 +120,7 @@ export class RuleTables implements KeyTables {
   ) {
     this.#actors = actors
     this.#options = options
+    this.#lostKeys = new LostKeys(options.keysMax)
     this.#onTablesChanged = onTablesChanged
     const { hashKey, region = '' } = options
     const inRegion = createRuleHasher(hashKey, `${rule.name} in ${region}`)
@@ -455,7 +458,14 @@ export class RuleTables implements KeyTables {
       this.#clearStates()
     }
     const tableName = isShared ? name : this.own.rule.name
-    const memory = new KeyMemory(tableName, limits, this.#actors, this.#options, isShared)
+    const memory = new KeyMemory(
+      tableName,
+      limits,
+      this.#actors,
+      this.#options,
+      isShared,
+      this.#lostKeys,
+    )
     const table = this.#internalState(name, new KeyStore(memory, limits))
     tables.set(name, table)
     this.#purposes.set(table, purpose)
@@ -464,7 +474,15 @@ export class RuleTables implements KeyTables {
   }
 
   #createStore(rule: Rule, limits: readonly Limit[]): KeyStore {
-    return new KeyStore(new KeyMemory(rule.name, limits, this.#actors, this.#options), limits)
+    const memory = new KeyMemory(
+      rule.name,
+      limits,
+      this.#actors,
+      this.#options,
+      false,
+      this.#lostKeys,
+    )
+    return new KeyStore(memory, limits)
   }
 
   #stateWith(rule: Rule, store: KeyStore): RuleState {

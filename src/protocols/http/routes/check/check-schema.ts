@@ -409,6 +409,9 @@ export const UsageBody = Type.Unsafe<readonly LimitUsage[] | undefined>(
       billingDayChanged: Type.Optional(
         Type.Boolean({ description: 'previous began or ended on another billing day' }),
       ),
+      tableWasFull: Type.Optional(
+        Type.Boolean({ description: 'previous may lack counts that a full table has dropped' }),
+      ),
       previous: Type.Optional(
         Type.Object(
           { used: Type.Integer(), start: Type.String(), end: Type.String() },
