@@ -155,9 +155,15 @@ export function hasOwnLimits({ override, limits, tier, group }: Matched): boolea
 
 export function tierOf({ rule, tiers }: CountedRule, facts: RequestFacts): string {
   if (!isTiered(rule.limits)) return NO_TIER
+  const name = givenTier(rule, facts)
+  return name !== undefined && tiers.has(name) ? name : rule.limits.fallback
+}
+
+/** The tier that a request names, whether it exists or not. */
+export function givenTier(rule: RuleDefinition, facts: RequestFacts): string | undefined {
+  if (!isTiered(rule.limits)) return undefined
   const expansion = expandText(rule.limits.template, rule.name, facts)
-  if (expansion.type === 'key' && tiers.has(expansion.key)) return expansion.key
-  return rule.limits.fallback
+  return expansion.type === 'key' ? expansion.key : undefined
 }
 
 /** No spread: V8 needs some microseconds for an object literal with one. */

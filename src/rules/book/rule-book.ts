@@ -11,7 +11,7 @@ import {
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
-import { expandKey, expandText } from '../matching/key-template.ts'
+import { expandKey } from '../matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from '../matching/request-facts.ts'
 import {
   findMismatch,
@@ -21,7 +21,7 @@ import {
 } from '../matching/request-pattern.ts'
 import { isOverrideCounter, isTierCounter } from './counter-name.ts'
 import { definitionHash } from './definition-hash.ts'
-import { findLimits, type KnownLimits, type Matched, tierOf } from './find-limits.ts'
+import { findLimits, givenTier, type KnownLimits, type Matched, tierOf } from './find-limits.ts'
 import { canonicalKey, isPattern } from './override-table.ts'
 import { RequestLimits } from './request-limits.ts'
 import {
@@ -183,7 +183,7 @@ export class RuleBook {
     const choice = entry?.rule.limits
     if (entry === undefined || choice === undefined || !isTiered(choice)) return []
     const facts = factsFromDescriptors(descriptor ?? (() => undefined))
-    return expandText(choice.template, rule, facts).type === 'key' ? [] : [...entry.tiers.keys()]
+    return givenTier(entry.rule, facts) === undefined ? [...entry.tiers.keys()] : []
   }
 
   /** The tier that these descriptors select, also while the key has limits of its own. */
@@ -199,10 +199,10 @@ export class RuleBook {
     descriptor: (name: string) => string | undefined,
   ): { name: string; similar: string | undefined } | undefined {
     const entry = this.#entries.get(rule)
-    if (entry === undefined || !isTiered(entry.rule.limits)) return undefined
-    const given = expandText(entry.rule.limits.template, rule, factsFromDescriptors(descriptor))
-    if (given.type !== 'key' || entry.tiers.has(given.key)) return undefined
-    return { name: given.key, similar: nearestWord(given.key, entry.tiers.keys()) }
+    if (entry === undefined) return undefined
+    const name = givenTier(entry.rule, factsFromDescriptors(descriptor))
+    if (name === undefined || entry.tiers.has(name)) return undefined
+    return { name, similar: nearestWord(name.trim(), entry.tiers.keys()) }
   }
 
   /**
