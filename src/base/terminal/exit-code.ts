@@ -19,7 +19,7 @@ export const EXIT_CODES = {
   denied: 5,
   /** The node answered with an error. */
   rejected: 6,
-  /** `doctor`: a check found a problem; `keyring wait`: some nodes have other keys; `invoices`: a row has a note. */
+  /** `doctor`: a check found a problem; `keyring wait`: some nodes have other keys; `invoices`: a figure is doubtful. */
   unwell: 7,
 } as const
 

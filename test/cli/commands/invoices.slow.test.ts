@@ -220,3 +220,28 @@ test.each([
   await use('2027-05-20', key, since, 4)
   expect(await rows('2027-06-11', [key], since)).toEqual([expect.stringMatching(/,4,$/)])
 })
+
+test.each([
+  ['müller', 'trial', 'ok', /,7,trial is no tier/],
+  ['müller', 'pro2', 'ok', /did you mean pro/],
+  ['müller', 'Pro', 'unwell', /did you mean pro/],
+  ['müller', '  pro ', 'unwell', /did you mean pro/],
+  ['idle', 'trial', 'unwell', /,0,the tier is assumed.*trial is no tier/],
+])('for %s with the plan "%s", the exit is %s', async (key, plan, exit, note) => {
+  const descriptors = ['--descriptor', `plan=${plan}`, '--descriptor', `since=${SINCE}`]
+  expect(await invoices(key, ...descriptors)).toMatchObject({
+    exit,
+    csv: expect.stringMatching(note),
+  })
+})
+
+test('shows a billing day that has moved within a slice only by periods that overlap', async () => {
+  const { use, rows } = await customers()
+  await use('2027-03-20', 'acme', '2027-01-11', 90)
+  expect(await rows('2027-04-11T12:00Z', ['acme'], '2027-01-11')).toEqual([
+    expect.stringMatching(/,2027-03-11T.*,2027-04-11T.*,90,$/),
+  ])
+  expect(await rows('2027-04-12T12:00Z', ['acme'], '2027-01-12')).toEqual([
+    expect.stringMatching(/,2027-03-12T.*,2027-04-12T.*,90,$/),
+  ])
+})

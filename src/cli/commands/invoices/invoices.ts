@@ -24,7 +24,10 @@ interface InvoiceOptions extends Omit<CheckCommandOptions, 'key' | 'output'> {
 }
 
 const COLUMNS = ['key', 'tier', 'rate', 'start', 'end', 'used', 'note'] as const
-type Row = { readonly [column in (typeof COLUMNS)[number]]?: string | number | undefined }
+type Row = { readonly [column in (typeof COLUMNS)[number]]?: string | number | undefined } & {
+  /** The note does not change the exit code. */
+  readonly isAdvice?: boolean
+}
 
 /** Owners answer so many keys well within the timeout of a forward. */
 const BATCH_KEYS_MAX = USAGE_KEYS_MAX / 5
@@ -51,7 +54,7 @@ export async function invoices(options: InvoiceOptions, terminal: Terminal): Pro
   if (options.out === undefined) terminal.printFile(content)
   else await save(content, expandHome(options.out))
 
-  const doubtful = rows.filter(({ note }) => note !== undefined).length
+  const doubtful = rows.filter(({ note, isAdvice }) => note !== undefined && !isAdvice).length
   if (doubtful === 0) return 'ok'
   terminal.printError(
     `${countText(doubtful, 'row has', 'rows have')} no exact figure: see the column "note"`,
@@ -147,13 +150,20 @@ function rowsOf(
     ]
   const isDefaultTier =
     tier !== undefined && !given.some((value) => value.toLowerCase() === tier.toLowerCase())
-  return quotas.map((quota) => ({
-    key,
-    tier,
-    rate: quota.rate,
-    ...quota.previous,
-    note: tierNote ?? noteOf(quota, consistency, isDefaultTier),
-  }))
+  // Other plans, such as "trial", may fall to the default tier on purpose.
+  const isMisspelt =
+    unknownTier !== undefined && isSpellingOf(unknownTier.similar, unknownTier.name)
+  return quotas.map((quota) => {
+    const doubt = noteOf(quota, consistency, isDefaultTier && !isMisspelt)
+    const note = doubt && tierNote ? `${doubt}. ${tierNote}` : (doubt ?? tierNote)
+    const isAdvice = doubt === undefined && !isMisspelt
+    return { key, tier, rate: quota.rate, ...quota.previous, note, isAdvice }
+  })
+}
+
+/** Whether the name differs from the tier only in case or surrounding spaces. */
+function isSpellingOf(tier: string | undefined, name: string): boolean {
+  return name.trim().toLowerCase() === tier?.toLowerCase()
 }
 
 function unknownTierNote(
@@ -161,7 +171,7 @@ function unknownTierNote(
   tier: string | undefined,
 ): string | undefined {
   // "Free" is read correctly if the default is "free".
-  if (unknown === undefined || unknown.name.toLowerCase() === tier?.toLowerCase()) return undefined
+  if (unknown === undefined || isSpellingOf(tier, unknown.name)) return undefined
   const fix = unknown.similar ? `did you mean ${unknown.similar}?` : 'give the name of a tier'
   return `${unknown.name} is no tier and is read as ${tier}: ${fix}`
 }
