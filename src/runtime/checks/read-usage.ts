@@ -1,4 +1,4 @@
-import type { Rejection } from '../../core/limiter/check.ts'
+import type { CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { type KeyUsage, USAGE_KEYS_MAX, type UsageRequest } from '../../rules/evaluation/usage.ts'
 import type { CheckGroup } from '../../rules/evaluation/verdict-maker.ts'
 import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
@@ -9,9 +9,9 @@ import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
  */
 export async function readUsage(
   evaluator: RuleEvaluator,
-  request: UsageRequest & { readonly tier?: string | undefined },
+  request: UsageRequest & Pick<CheckRequest, 'timeoutMs'> & { readonly tier?: string | undefined },
 ): Promise<KeyUsage[] | Rejection> {
-  const { rule, keys, descriptor, limits, tier, includeBlocked } = request
+  const { rule, keys, descriptor, limits, tier, includeBlocked, timeoutMs } = request
   if (!Array.isArray(keys) || keys.length > USAGE_KEYS_MAX) {
     const detail = `keys must be a list of at most ${USAGE_KEYS_MAX} keys: ask several times`
     return { type: 'rejected', code: 'invalid_key', detail }
@@ -29,7 +29,7 @@ export async function readUsage(
       descriptor: (name: string) => own.descriptor?.(name) ?? descriptor?.(name),
       limits: own.limits ?? limits,
     }
-    const group = evaluator.prepare(check, { usage: 'only', includeBlocked })
+    const group = evaluator.prepare(check, { usage: 'only', includeBlocked, timeoutMs })
     const rejection = 'code' in group ? group : evaluator.verdicts.validate(group)
     if (rejection !== undefined) return atKey(rejection, index)
     groups.push(group as CheckGroup)

@@ -198,7 +198,10 @@ export class Reservations {
     const rule = this.#driver.book.regionCounters.get(request.rule)
     const all = this.#resets.count(request)
     if (rule === undefined) return Promise.all([all])
-    return Promise.all([all, this.#resets.count({ rule, key: request.key })])
+    return Promise.all([
+      all,
+      this.#resets.count({ rule, key: request.key, timeoutMs: request.timeoutMs }),
+    ])
   }
 
   /** Whether the key was reset since the reservation, and whether in the region of the reservation. */

@@ -26,6 +26,7 @@ export interface NodeSettings extends Pick<ControlOptions, 'limitKeys'> {
   readonly rules: object
   readonly keysMax?: number
   readonly secret?: Uint8Array
+  readonly forwardTimeoutMs?: number
 }
 
 type Listeners = Map<NodeId, TransportListener>
@@ -234,7 +235,7 @@ export class DisklessCluster {
 }
 
 async function openNode(
-  { rules, keysMax = 4_096, secret = SECRET, ...options }: NodeSettings,
+  { rules, keysMax = 4_096, secret = SECRET, forwardTimeoutMs, ...options }: NodeSettings,
   transport: Transport & { addresses: string[] },
   seeds: string[],
 ) {
@@ -243,7 +244,7 @@ async function openNode(
   const { hashKey } = hashSecrets
   const clock = { nowMs: () => Date.now() }
   const name = transport.self
-  const cluster = { seeds }
+  const cluster = { seeds, ...(forwardTimeoutMs && { forwardTimeoutMs }) }
   const core = createCoreNode({ name, book, transport, cluster, hashKey, keysMax }, Date.now())
   const metrics = createMetrics({ book })
   const recorders = { metrics, timeline: new Timeline(), tracing: undefined, tick: () => undefined }

@@ -15,6 +15,7 @@ import {
   type NamedBody,
   type RequestBody,
   TIMEOUT_HEADER,
+  TIMEOUT_PATTERN,
 } from './check-schema.ts'
 
 /** Converts the body of a check to its input. */
@@ -37,6 +38,12 @@ export function checkContext(headers: IncomingHttpHeaders, signal?: AbortSignal)
     priority: priorityIn(headers),
     signal,
   }
+}
+
+/** The client's timeout, for routes that ignore an invalid one. */
+export function timeoutIn(headers: IncomingHttpHeaders): number | undefined {
+  const text = headers[TIMEOUT_HEADER]
+  return typeof text === 'string' && TIMEOUT_PATTERN.test(text) ? Number(text) : undefined
 }
 
 /** The input of one check of `POST /v1/check`. */

@@ -16,7 +16,8 @@ import { validatorOf } from '../../client-validators.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import type { RateLimitHeaders } from '../../rate-limit-headers.ts'
 import { sendStatusResponse } from '../answers/status-response.ts'
-import { GateQuery, TIMEOUT_HEADER, TIMEOUT_PATTERN } from './check-schema.ts'
+import { timeoutIn } from './check-input.ts'
+import { GateQuery } from './check-schema.ts'
 
 const DESCRIPTOR_PREFIX = 'descriptor.'
 const TOO_LARGE_DETAIL = `query: a check can have at most ${BODY_BYTES_MAX} bytes: send fewer or shorter descriptors`
@@ -52,9 +53,8 @@ export function addGateRoute(app: FastifyInstance, { checks, headers }: StatusRo
 
 /** An invalid header is ignored, because a proxy may admit a request whose check has failed. */
 function timeoutOf({ headers }: Pick<FastifyRequest, 'headers'>): number | undefined {
-  const text = headers[TIMEOUT_HEADER]
-  if (typeof text !== 'string' || !TIMEOUT_PATTERN.test(text)) return undefined
-  return Math.max(TIMEOUT_MS_MIN, Number(text))
+  const timeoutMs = timeoutIn(headers)
+  return timeoutMs && Math.max(TIMEOUT_MS_MIN, timeoutMs)
 }
 
 /** Undefined if the query has no descriptors. */

@@ -6,7 +6,7 @@ import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { strictObject } from '../shared-schemas.ts'
-import { ownPropertyReader } from './check-input.ts'
+import { ownPropertyReader, timeoutIn } from './check-input.ts'
 import {
   ConsistencyBody,
   Descriptors,
@@ -58,12 +58,19 @@ export function addUsageRoute(app: FastifyInstance, checks: Pick<Checks, 'usage'
     response: {
       200: Type.Object({ keys: Type.Array(Type.Unsafe<KeyUsage>(Type.Object(KEY_USAGE))) }),
     },
-    handler: async ({ body }, reply) => {
+    handler: async ({ body, headers }, reply) => {
       const keys = body.keys.map((one) => {
         return typeof one === 'string' ? one : { key: one.key, ...subjectOf(one) }
       })
       const { rule, includeBlocked } = body
-      const result = await checks.usage({ rule, keys, includeBlocked, ...subjectOf(body) })
+      const timeoutMs = timeoutIn(headers)
+      const result = await checks.usage({
+        rule,
+        keys,
+        includeBlocked,
+        timeoutMs,
+        ...subjectOf(body),
+      })
       return 'code' in result ? sendRejection(reply, result) : reply.send({ keys: result })
     },
   })
