@@ -15,9 +15,10 @@ import {
   orNull,
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
+import { ANSWER_MS } from '../state-query.ts'
 import { InvalidBackupError } from './backup-error.ts'
 import { decodeCounts, encodeCounts } from './backup-format.ts'
-import { ANSWER_MS, noAnswerError, type Survey, type SurveyRuntime } from './member-survey.ts'
+import { noAnswerError, type Survey, type SurveyRuntime } from './member-survey.ts'
 import type { Pacer } from './pacer.ts'
 import { DROP_REASONS, type DroppedCounts, type DropReason, sumDropped } from './restore-report.ts'
 

@@ -1,60 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
-import { defineQuery, type NodeReport } from '../../runtime/cluster/cluster-queries.ts'
-import { isBoolean, isNumber, isText, withFields } from '../../runtime/cluster/node-reports.ts'
+import type { NodeReport } from '../../runtime/cluster/cluster-queries.ts'
 import type { Runtime } from '../../runtime/open-runtime.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
+import { type MemberState, STATE_QUERY } from '../state-query.ts'
 import { ClusterNotReadyError } from './backup-error.ts'
 
-/** A member with little processor time needs this long for one step. A silent one is dead by then. */
-export const ANSWER_MS = 5_000
 const RETRY_MS = 1_000
 const NAMES_MAX = 10
-
-export interface MemberState {
-  /** The fingerprint of its ring. */
-  readonly view: number
-  /** The version of its rules. */
-  readonly rules: string
-  /** Whether it may still get counts from members that have left, or have returned from a split. */
-  readonly awaitsCounts: boolean
-  readonly hasJoiners: boolean
-  readonly hasAllLimits: boolean
-  /** Whether it may decide keys of which it would be no replica in a large cluster. */
-  readonly needsAllKeys: boolean
-  /** The first start of a process of which it knows, without those of restored counts. */
-  readonly firstStartMs: number
-  /** The same with restored counts. */
-  readonly sinceMs: number
-}
-
-const STATE = defineQuery({
-  subject: 'state for backups',
-  isQuestion: withFields<{ isAfterRestore: boolean }>({ isAfterRestore: isBoolean }),
-  isReport: withFields<MemberState>({
-    view: isNumber,
-    rules: isText,
-    awaitsCounts: isBoolean,
-    hasJoiners: isBoolean,
-    hasAllLimits: isBoolean,
-    needsAllKeys: isBoolean,
-    firstStartMs: isNumber,
-    sinceMs: isNumber,
-  }),
-  timeoutMs: ANSWER_MS,
-})
-
-/**
- * Waits until these members enforce all limits that they have received. Returns the names of those that
- * do not in time. It asks for their state, because release 0.6.0 answers that question too.
- */
-export async function waitUntilApplied(
-  queries: Runtime['queries'],
-  members: readonly NodeId[],
-  timeoutMs: number,
-): Promise<readonly string[]> {
-  return (await queries.ask({ ...STATE, timeoutMs }, { isAfterRestore: false }, members)).missing
-}
 
 /** All members of one ring. This node is the first. */
 export interface Survey {
@@ -75,7 +28,7 @@ export class MemberSurvey {
 
   constructor(runtime: SurveyRuntime, limits: ManagedLimits) {
     this.#runtime = runtime
-    runtime.queries.answer(STATE, async ({ isAfterRestore }) => {
+    runtime.queries.answer(STATE_QUERY, async ({ isAfterRestore }) => {
       if (isAfterRestore) runtime.driver.onCountsRestored()
       // A member answers only when all limits that it has received are in force.
       await limits.settled()
@@ -87,7 +40,7 @@ export class MemberSurvey {
   async take({ isAfterRestore = false } = {}): Promise<Survey> {
     const { driver, queries } = this.#runtime
     this.#assertReady()
-    const { reports: members, missing } = await queries.ask(STATE, { isAfterRestore })
+    const { reports: members, missing } = await queries.ask(STATE_QUERY, { isAfterRestore })
     if (missing.length > 0) throw noAnswerError(missing)
     const { view, members: ring } = driver.core.replica.membership.placement
     const hasReported = (id: NodeId) => members.some((member) => member.id === id)
