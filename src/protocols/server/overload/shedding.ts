@@ -16,12 +16,10 @@ import {
   OVERLOAD_QUEUE_MS,
   OVERLOAD_RELAPSE_MS,
   SHED_SHARE_MIN,
-  SMALL_REQUEST_BYTES,
-  SMALL_REQUEST_SHARE,
 } from '../resource-limits.ts'
 import { ConnectionBacklog } from './connection-backlog.ts'
 import { EarlyRetries } from './early-retries.ts'
-import { priorityOf } from './request-head.ts'
+import { priorityOf, weightOfRequest } from './request-head.ts'
 import { RequestHead, Tenants } from './tenant-key.ts'
 import { countRequest } from './tenant-requests.ts'
 import type { TenantHash } from './tenant-usage.ts'
@@ -113,9 +111,7 @@ export class Shedding {
   }
 
   #rejectsRequest(request: IncomingMessage, isAboveShare = false): boolean {
-    const { 'content-length': bytes = 0, 'transfer-encoding': encoding } = request.headers
-    const isSmall = encoding === undefined && Number(bytes) <= SMALL_REQUEST_BYTES
-    return this.rejects(priorityOf(request), isAboveShare, isSmall ? SMALL_REQUEST_SHARE : 1)
+    return this.rejects(priorityOf(request), isAboveShare, weightOfRequest(request))
   }
 
   /** Adds a server whose only `request` listener is its router. */
