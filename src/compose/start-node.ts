@@ -125,6 +125,7 @@ async function composeNode(
     tracing,
     shedding,
     observer: insight.keys,
+    log,
   })
   const listeners = openProtocols(
     { checks, shedding, recorders, runtime, control, insight, credentials, log },
