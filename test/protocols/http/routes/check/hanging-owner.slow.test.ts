@@ -11,8 +11,8 @@ const headers = { 'Weir-Timeout-Ms': `${TIMEOUT_MS}` }
 async function start(rule: object = {}) {
   const rules = quotaRules(rule)
   const cluster = await DisklessCluster.start(3, { rules, forwardTimeoutMs: 1_000 })
-  const { checks, driver } = cluster.first
-  const data = buildDataServer({ ...buildServers({ rules }).dependencies, checks, driver }, {})
+  const { checks } = cluster.first
+  const data = buildDataServer({ ...buildServers({ rules }).dependencies, checks }, {})
   await cluster.until(data.ready())
   const states = await cluster.until(checks.checkAll(KEYS.map((key) => ({ ...API, key, cost: 0 }))))
   const key = KEYS[states.findIndex((one) => one.type === 'answer' && one.owner === 'n2')] as string
