@@ -1,8 +1,7 @@
 import type { Logger } from 'pino'
-import type { Matched } from '../../rules/book/find-limits.ts'
+import { givenTier, type Matched } from '../../rules/book/find-limits.ts'
 import { isTiered } from '../../rules/definition.ts'
 import { isJoint, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
-import { expandText } from '../../rules/matching/key-template.ts'
 import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { Driver } from '../driver.ts'
 import type { CheckInput } from './rule-evaluator.ts'
@@ -39,20 +38,16 @@ export class TierCaseWarning {
   }
 
   /** Returns whether it has warned. */
-  #warnIfMissed(
-    { rule: { name: rule, limits }, tier: used }: Matched,
-    facts: RequestFacts,
-  ): boolean {
-    if (!isTiered(limits) || used !== limits.fallback) return false
-    const given = expandText(limits.template, rule, facts)
-    if (given.type !== 'key') return false
-    const plan = given.key
+  #warnIfMissed({ rule, tier: used }: Matched, facts: RequestFacts): boolean {
+    if (!isTiered(rule.limits) || used !== rule.limits.fallback) return false
+    const plan = givenTier(rule, facts)
+    if (plan === undefined) return false
     // Names of tiers are lower case.
     const tier = plan.toLowerCase()
     if (tier === plan || tier === used) return false
     if (!this.#driver.book.definition.tiers.some(({ name }) => name === tier)) return false
     this.#log.warn(
-      { event: 'tier_case_differs', rule, plan, tier },
+      { event: 'tier_case_differs', rule: rule.name, plan, tier },
       `The plan "${plan}" is no tier, so it gets the default tier "${used}". Send "${tier}" in lower case.`,
     )
     return true
