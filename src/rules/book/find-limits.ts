@@ -24,7 +24,7 @@ export interface Matched extends Counting {
   readonly billingDay?: string
   /** If the key has grants: for each of `limits`, the tokens that it includes of them. */
   readonly granted?: readonly number[]
-  /** Present until the owner has shown whether further grants apply. */
+  /** Present until the owner has shown whether all these grants still apply. */
   readonly confirmGrants?: ConfirmGrants | undefined
   /** Present if the limits that apply to the key are being changed for some keys first. */
   readonly group?: KeyGroup
@@ -78,11 +78,14 @@ export function findLimits(
 }
 
 function addGrants({ grants, counters }: CountedRule, matched: Matched, nowMs: number): void {
-  const { key, counter, billingDay } = matched
+  const { key, counter, billingDay, limits: ownLimits } = matched
   const tokens = grants?.find(key, nowMs)
   if (tokens === undefined || counter === undefined) return
-  const limits = matched.limits ?? counters.get(counter)?.limits
-  Object.assign(matched, limits && limitsWithGrants({ counter, limits, billingDay }, tokens, nowMs))
+  const limits = ownLimits ?? counters.get(counter)?.limits
+  Object.assign(
+    matched,
+    limits && limitsWithGrants({ counter, limits, ownLimits, billingDay }, tokens, nowMs),
+  )
 }
 
 function limitsOfKey(

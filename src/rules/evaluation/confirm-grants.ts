@@ -1,4 +1,5 @@
 import { allOf, type CounterResult, type Flow } from './backend.ts'
+import { isInexact } from './consistency.ts'
 import type { CountedCheck, StepRunner } from './steps.ts'
 
 /**
@@ -16,7 +17,7 @@ export function* confirmGrants(checks: readonly CountedCheck[], runner: StepRunn
     const result = results[at]
     const raised =
       result?.type === 'answer' && result.limitStates !== undefined
-        ? matched.confirmGrants?.(result.limitStates, result.consistency !== 'degraded')
+        ? matched.confirmGrants?.(result.limitStates, !isInexact(result.consistency))
         : undefined
     Object.assign(matched, raised, { confirmGrants: undefined })
     Object.assign(request, { limits: matched.limits })

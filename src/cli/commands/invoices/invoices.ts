@@ -186,7 +186,8 @@ function noteOf(
     return 'the billing day is assumed: give it in a column with the name of its descriptor'
   if (billingDayChanged)
     return 'the billing day has changed: subtract what you have already invoiced for this time'
-  if (tableWasFull) return 'a table was full and the figure may be too low: raise --keys-max'
+  if (tableWasFull)
+    return 'a table was full and the figure may be too low: raise --keys-max for later periods. A restart removes this note but restores nothing'
   if (isDefaultTier && previous.used === 0)
     return 'the tier is assumed and another one may have the use: give the plan of that period'
   if (Math.abs(Date.now() - Date.parse(previous.end)) < LATE_COUNTS_MS)

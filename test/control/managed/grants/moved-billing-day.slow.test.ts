@@ -84,6 +84,29 @@ test('the first reading and the first reservation with the new day have the gran
   expect(settled).toMatchObject({ answer: { remaining: 200 } })
 })
 
+test('the first batch may cost more than the plan alone allows', async () => {
+  const { cluster, goTo } = await startWithGrant()
+  await goTo('2027-04-15')
+  const batch = cluster.first.checks.checkAllOrNone([{ ...onPlan('pro', UPGRADE), cost: 250 }])
+  expect(await cluster.until(Promise.resolve(batch))).toMatchObject([{ remaining: 50 }])
+})
+
+test('a period that an upgrade begins just before the stored end keeps the grant', async () => {
+  const { goTo, limits } = await startWithGrant({ rule: { tiers_count: undefined } })
+  await goTo('2027-04-08')
+  expect(await limits('2027-04-08')).toEqual([700])
+  await goTo('2027-04-15')
+  expect(await limits('2027-04-08')).toEqual([700])
+})
+
+test('a reading with the former day does not end a lengthened grant', async () => {
+  const { cluster, goTo, limits, listed } = await startWithGrant()
+  await goTo('2027-04-15')
+  await limits(UPGRADE)
+  await cluster.until(cluster.first.checks.usage({ ...onPlan('free', TENTH), keys: ['acme'] }))
+  expect(listed()).toMatchObject([{ state: 'active' }])
+})
+
 test.each(['2027-04-15', '2026-01-25', '2026-01-09T22:00Z', '2026-01-05'])(
   'a grant stays ended if the day moves to %s after the renewal',
   async (since) => {
