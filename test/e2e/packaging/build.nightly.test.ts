@@ -9,7 +9,7 @@ import { SMALLEST_SOURCES } from '../../support/installation/smallest-sources.ts
 // A build replaces the command that services and linked projects are using.
 
 /** Loads its last module when it is asked to, as a slow machine would. */
-const MAIN = `
+const MAIN = `#!/usr/bin/env node
 process.stdin.once('data', async () => {
   const { text } = await import('../text.ts')
   console.log(text)
@@ -121,6 +121,13 @@ test('npm start builds only if the sources or the command have changed', () => {
   expect(start()).toMatch(/^weir: building .*\nloading\nother\n$/)
   rmSync(join(tree.root, 'dist/bin/main.js'))
   expect(start()).toMatch(/^weir: building .*\nloading\nother\n$/)
+})
+
+test('npx weir builds the command, but does not wait for the compiler', () => {
+  write('src/text.ts', "export const text: number = 'unchecked'")
+  const words = ['--offline', '--cache', join(tree.root, 'npm-cache'), 'weir']
+  const output = execFileSync('npx', words, { cwd: tree.root, encoding: 'utf8', input: 'go' })
+  expect(output).toBe('loading\nunchecked\n')
 })
 
 test('a build keeps the former files if an equal one has overtaken it', async () => {
