@@ -48,7 +48,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Some nodes cannot reach each other, so limits are divided between them
-          action: 'fix the network. Do not forget a member that may still run, because both sides would use its share: "weir cluster forget" is only for a machine that is gone for good'
+          action: 'fix the network. Use "weir cluster forget" only for a machine that is gone for good: if the member still runs, both sides would use its share'
           runbook: docs/operation/alerts.md#weirsplit
 
       - alert: WeirNodeIsolated

@@ -201,8 +201,11 @@ function whyText(inspection: InspectedKey): string {
   const until = expires === undefined ? '' : ` until ${dateAndTime(expires)}`
   if (blocked) return `Blocked${until}: every check is refused.`
   if (limits.length === 0) return `No limit${until}: nothing is counted.`
-  const isUsedUp = limits.some(({ limit, level }) => level >= capacityOf(limit))
-  return isUsedUp ? 'It has used up its limit.' : 'It has tokens left.'
+  const hasUsed = (share: number) =>
+    limits.some(({ limit, level }) => level >= share * capacityOf(limit))
+  if (hasUsed(1)) return 'It has used up its limit.'
+  // A fast bucket refills a few tokens between two refusals.
+  return hasUsed(0.9) ? 'It has almost used up its limit.' : 'It has tokens left.'
 }
 
 function refusalsText(refusals: RefusalsOfKey, shadow = false): string {

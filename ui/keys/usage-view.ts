@@ -106,7 +106,7 @@ export function usageText(usage: UsageList, range: string, askedMs: number): str
   const end = new Date(askedMs).toISOString().slice(11, 16)
   const sums = `Stored for the ${range}, up to ${end} UTC: ${tokens} used, ${checks} refused.`
   if (missing.length === 0) return sums
-  const why = `Usage is missing from ${nodesText(missing)}: not running, or no --data-dir.`
+  const why = `Usage is missing from ${nodesText(missing)}: not reachable, or no --data-dir.`
   return used + refused + usedMore + refusedMore === 0 ? why : `${sums} ${why}`
 }
 

@@ -286,6 +286,7 @@ function resultsTable(outcomes: readonly Outcome[]): Table {
 
 function methodOf(cluster: OwnCluster, seeds: number): string[] {
   return [
+    'A policy says what each side admits. share: its share of the limit. majority: the same, but after 10 s the side with most nodes admits the whole limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit.',
     `Each policy runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The runs differ in the times of requests, and in the side that has the owner of the busiest key. The network has ${networkText(cluster)}.`,
     'Only requests that arrive during the split count. A request passes above the limit if one exact limiter behind the cluster would refuse it. Wrong refusals are the further requests that an exact limiter would have admitted. So a key that gets its whole limit has no wrong refusals, even if one side refuses everything.',
     `Two more keys use ${formatPercent(HONEST_SHARE)} of their limit. The advice adds their wrong refusals to those of the demand.`,

@@ -16,7 +16,7 @@ import { checkCapacities, checkRegions } from './region-checks.ts'
 export const ADVICE = {
   deadMember: 'restart it or fix its network; if it has left for good, use "weir cluster forget"',
   split:
-    'fix the network. Do not forget a member that may still run, because both sides would use its share: "weir cluster forget" is only for a machine that is gone for good',
+    'fix the network. Use "weir cluster forget" only for a machine that is gone for good: if the member still runs, both sides would use its share',
   refusedRules:
     'fix the file; "weir rules check" shows the errors. Until then the previous rules apply',
   differentRules: 'give all nodes the same rules file; "weir rules diff" shows the differences',

@@ -329,9 +329,7 @@ describe('advice to forget a member', () => {
   })
 
   it('is a warning in a split', () => {
-    expect(resultOf('partition', SPLIT)?.mend).toContain(
-      'Do not forget a member that may still run',
-    )
+    expect(resultOf('partition', SPLIT)?.mend).toContain('only for a machine that is gone for good')
   })
 })
 
