@@ -14,13 +14,18 @@ const REQUESTS = 400
 const SLOT_MS = 20
 /** A new owner may repeat or skip a few slots. */
 const SLACK_MS = 8 * SLOT_MS
+/**
+ * A node that has just started can need more than the default time for 200 checks. Their sender would
+ * then give the slots back and ask again, so that slots repeat although no node has died.
+ */
+const FLAGS = ['--forward-timeout-ms', '1000']
 
 test.for([
   ['the owner stays', undefined],
   ['the owner dies after half of the answers', REQUESTS / 2],
   ['the owner dies after the first answer', 1],
 ] as const)('400 requests at once start at 50/s: %s', async ([, killAfter]) => {
-  const cluster = await clusterOfTest(3, RULES)
+  const cluster = await clusterOfTest(3, RULES, FLAGS)
   const url = cluster.nodes.map((node) => node.url)
   const client = openClient(url, { onFailure: 'closed' })
   const state = await client.check({ ...CHECK, cost: 0 })
@@ -37,12 +42,9 @@ test.for([
     })
 
   let answered = 0
-  let late = 0
   const firstMs = performance.now()
   const starts = Array.from({ length: REQUESTS }, async (_, at) => {
     const answer = await decide(at)
-    const isExact = 'consistency' in answer && answer.consistency === 'exact'
-    if (!isExact && !owner.process.killed) late += 1
     if (++answered === killAfter) owner.process.kill('SIGKILL')
     const delayMs = 'delayMs' in answer ? (answer.delayMs ?? 0) : 0
     return {
@@ -57,14 +59,12 @@ test.for([
   const sorted = (times: number[]) => times.sort((one, other) => one - other)
   const earliest = sorted(answers.map(({ delayMs }) => delayMs))
   const latest = sorted(answers.map(({ delayMs, answeredMs }) => answeredMs + delayMs))
-  // If a living owner is late, a fallback decides, too. That may repeat or skip one more slot.
-  const slackMs = SLACK_MS + late * SLOT_MS
   for (const at of answers.keys()) {
-    expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + slackMs)
-    expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - slackMs)
+    expect(earliest[at], `start ${at}`).toBeLessThanOrEqual(at * SLOT_MS + SLACK_MS)
+    expect(latest[at], `start ${at}`).toBeGreaterThanOrEqual(at * SLOT_MS - SLACK_MS)
   }
   // The former owner may have decided all of them. This check reaches the new one.
   const next = await decide(0)
   const nextStartMs = performance.now() - firstMs + ('delayMs' in next ? (next.delayMs ?? 0) : 0)
-  expect(nextStartMs).toBeGreaterThanOrEqual(REQUESTS * SLOT_MS - slackMs)
+  expect(nextStartMs).toBeGreaterThanOrEqual(REQUESTS * SLOT_MS - SLACK_MS)
 })
