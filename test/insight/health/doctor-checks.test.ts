@@ -329,7 +329,9 @@ describe('advice to forget a member', () => {
   })
 
   it('is a warning in a split', () => {
-    expect(resultOf('partition', SPLIT)?.mend).toContain('only for a machine that is gone for good')
+    expect(resultOf('partition', SPLIT)?.mend).toContain(
+      'only for a machine that is gone for good: if the member still runs, both sides would use its share',
+    )
   })
 })
 
