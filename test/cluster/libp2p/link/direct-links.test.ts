@@ -68,6 +68,8 @@ test('two nodes that dial each other keep one link, which also carries their fir
 /** Returns how long a busy node needs until it has two of them again. */
 async function loseLinks(count: number): Promise<number> {
   const node = await start('node')
+  // A dial for gossipsub that is under way would bring its link back without a pause.
+  Object.assign(node.heard, { needsBroadcasts: () => false })
   const peers: Node[] = []
   while (peers.length < count + 1) peers.push(await start(`peer ${peers.length}`))
   const linkUps = () => node.heard.linkEvents.filter((event) => event.startsWith('linked')).length
