@@ -23,6 +23,7 @@ interface Settings {
 
 /** Where a count is. It expires `lengthMs` after its window has opened. */
 interface Place {
+  readonly kind: 'points' | 'block' | 'set' | 'length' | 'lock'
   readonly key: string
   readonly lengthMs: number
   readonly windowMs: number
@@ -62,9 +63,9 @@ const SHARE_RETRY_MS = 2_000
  * must know that length. So a key has up to five windows:
  *
  *     points:KEY         the usual count, for `duration`
- *     block:WINDOW:KEY   a count that was set for `blockDuration`
- *     set:WINDOW:KEY     a count that was set for any other time
- *     length:KEY         that time, as a number of tokens: see `tokensOfLength`
+ *     block:WINDOW:KEY   a count above the limit that was set for `blockDuration`
+ *     set:WINDOW:KEY     any other count that was set
+ *     length:KEY         its time, as a number of tokens: see `tokensOfLength`
  *     lock:KEY           held while a process starts a count with a custom duration
  *
  * Both kinds of set counts are called blocks here. A key that has had none needs one call for a hit.
@@ -112,7 +113,7 @@ export class ExpiringCounts {
   delete(key: string): Promise<boolean> {
     return this.#inOrder(key, async () => {
       const state = await this.#read(key)
-      await Promise.all([state.counter, ...state.blocks].map(({ place }) => this.#refund(place)))
+      await Promise.all([state.counter, ...state.blocks].map((entry) => this.#end(key, entry)))
       return currentOf(state) !== undefined
     })
   }
@@ -176,15 +177,19 @@ export class ExpiringCounts {
 
   /** Writes the points last, so that other processes see the count only when it is complete. */
   async #start(key: string, points: number, ms: number): Promise<Count> {
-    const { place, isUsual } = this.#blockFor(key, ms)
+    const { place, isUsual } = this.#blockFor(key, points, ms)
     await this.#refund(place)
     if (!isUsual) await this.#writeLength(key, place.lengthMs)
     return this.#write(place, points + place.extra)
   }
 
-  /** A usual block lasts for `blockDuration`, so its length is not stored. */
-  #blockFor(key: string, ms: number) {
-    const isUsual = ms > 0 && ms === this.#settings.blockDuration * 1_000
+  /**
+   * A usual block lasts for `blockDuration`, so its length is not stored. A count with points left
+   * stays out of that window: the block that follows it would have to empty the window first.
+   */
+  #blockFor(key: string, points: number, ms: number) {
+    const { points: limit, blockDuration } = this.#settings
+    const isUsual = points > limit && ms > 0 && ms === blockDuration * 1_000
     const lengthMs = isUsual ? ms : lengthOfTokens(tokensOfLength(ms))
     return { place: blockPlace(isUsual ? 'block' : 'set', key, lengthMs), isUsual }
   }
@@ -202,17 +207,25 @@ export class ExpiringCounts {
   }
 
   async #set(key: string, points: number, ms: number, state: KeyState): Promise<Count> {
-    const { place, isUsual } = this.#blockFor(key, ms)
+    const { place, isUsual } = this.#blockFor(key, points, ms)
     // The counter refuses the key while one block replaces another.
     const missing = Math.max(0, points - state.counter.points)
     const [counter, former] = await this.#take(state.counter.place, missing, [place])
     if (former?.tokens !== 0) await this.#refund(place)
     const block = await this.#write(place, points + place.extra)
     if (!isUsual) await this.#writeLength(key, place.lengthMs)
-    const replaced = state.blocks.filter((other) => other.place.key !== place.key)
+    const replaced = state.blocks.filter((other) => other.place.kind !== place.kind)
     if (counter.leftMs > block.leftMs) replaced.push(counter)
-    await Promise.all(replaced.map((entry) => this.#refund(entry.place)))
+    await Promise.all(replaced.map((entry) => this.#end(key, entry)))
     return block
+  }
+
+  /**
+   * A `set` count ends by losing its length, and keeps its tokens. In an empty window, hits that are
+   * under way would start a new count.
+   */
+  #end(key: string, { place }: Entry): Promise<void> {
+    return this.#refund(place.kind === 'set' ? counterPlace('length', key, FOREVER) : place)
   }
 
   /** A process that finds another length mixed with its own writes again. */
@@ -292,14 +305,14 @@ function currentOf({ counter, blocks }: KeyState): Entry | undefined {
   return blocks[0] ?? (counter.points > 0 ? counter : undefined)
 }
 
-function counterPlace(kind: string, key: string, lengthMs: number): Place {
-  return { key: `${kind}:${key}`, lengthMs, windowMs: windowMsOf(lengthMs), extra: 0 }
+function counterPlace(kind: Place['kind'], key: string, lengthMs: number): Place {
+  return { kind, key: `${kind}:${key}`, lengthMs, windowMs: windowMsOf(lengthMs), extra: 0 }
 }
 
 /** A rule has at most 64 different windows. Those of blocks are powers of two, so 28 serve all. */
-function blockPlace(kind: string, key: string, lengthMs: number): Place {
+function blockPlace(kind: Place['kind'], key: string, lengthMs: number): Place {
   const windowMs = windowMsOf(1_000 * 2 ** Math.ceil(Math.log2((lengthMs + MARGIN_MS) / 1_000)))
-  return { key: `${kind}:${windowMs / 1_000}:${key}`, lengthMs, windowMs, extra: 1 }
+  return { kind, key: `${kind}:${windowMs / 1_000}:${key}`, lengthMs, windowMs, extra: 1 }
 }
 
 const UNITS_MS = [1_000, 60_000, 3_600_000, 86_400_000]

@@ -34,6 +34,19 @@ test.each([
   },
 )
 
+test('a count that was deleted or replaced does not come back', async () => {
+  const { url, node } = await startServers({ rules: RULES })
+  const limiter = new RateLimiterWeir({ client: openClient(url), ...LIMIT, blockDuration: 30 })
+  const consume = () => limiter.consume('ann', 3, { customDuration: 600 })
+  await consume()
+  for (const seconds of [undefined, 30, 5]) {
+    await (seconds === undefined ? limiter.delete('ann') : limiter.block('ann', seconds))
+    node.nowMs += 30_000
+    expect(await limiter.get('ann')).toBeNull()
+    expect(await consume()).toMatchObject({ consumedPoints: 3, msBeforeNext: 600_000 })
+  }
+})
+
 test('the lock of a process that has died expires', async () => {
   const { url, node } = await startServers({ rules: RULES })
   const client = openClient(url)

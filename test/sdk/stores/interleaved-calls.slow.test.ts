@@ -1,0 +1,65 @@
+import { RateLimiterRes } from 'rate-limiter-flexible'
+import { expect, test } from 'vitest'
+import type { Random } from '../../../cluster/random.ts'
+import { mixedStream } from '../../../sim/engine/seeded-values.ts'
+import type { Check } from '../../../src/sdk/client/index.ts'
+import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
+import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
+import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { RULES } from './documented-rules.ts'
+import { virtualClient } from './virtual-client.ts'
+
+const SEEDS = 20
+const PROCESSES = 3
+const CALLS = 30
+
+type Client = SharedClient['client']
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** Most calls are quick and a few are slow, so they overtake each other. */
+function withDelays(client: Client, random: Random): Client {
+  const delayed =
+    <Answer>(call: (check: Check) => Promise<Answer>) =>
+    (check: object) =>
+      sleep(50 * (random.nextInt(100) / 100) ** 4).then(() => call(check as Check))
+  return {
+    check: delayed(client.check),
+    refund: delayed(client.refund),
+    penalty: delayed(client.penalty),
+  }
+}
+
+test.each([
+  { blockDuration: 10 },
+  { blockDuration: 0, customDuration: 10 },
+  { blockDuration: 10, customDuration: 10 },
+  { blockDuration: 30, customDuration: 600 },
+  { blockDuration: 600, customDuration: 10 },
+  { blockDuration: 30, setSeconds: 600 },
+  { blockDuration: 30, setSeconds: 30 },
+])('processes admit 5 in any order of calls: %j', async (settings) => {
+  const { blockDuration, setSeconds, ...options } = settings
+  const cluster = await MemoryCluster.start(1, RULES)
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const random = mixedStream(seed, 'delays')
+    const open = (client: Client) =>
+      new RateLimiterWeir({ client, points: 5, duration: 60, blockDuration })
+    const direct = open(virtualClient(cluster, 0))
+    if (setSeconds !== undefined) await direct.set(seed, 0, setSeconds)
+    const calls = Array.from({ length: PROCESSES }, () =>
+      open(withDelays(virtualClient(cluster, 0), random)),
+    ).flatMap((limiter) =>
+      Array.from({ length: CALLS / PROCESSES }, async () => {
+        await sleep(random.nextInt(300))
+        return limiter.consume(seed, 1, options).then(
+          ({ consumedPoints }) => [consumedPoints],
+          (refusal: unknown) => (refusal instanceof RateLimiterRes ? [] : Promise.reject(refusal)),
+        )
+      }),
+    )
+    await cluster.pause(3_000)
+    const admitted = (await Promise.all(calls)).flat().sort()
+    expect(admitted, `seed ${seed}`).toEqual([1, 2, 3, 4, 5])
+  }
+})
