@@ -39,7 +39,7 @@ const oneByte = {
   },
 }
 
-/** The libraries that draw charts are large. All other code stays readable, for stack traces. */
+/** The libraries that draw charts are large. The rest of the program stays readable, for stack traces. */
 const smallCharts = {
   name: 'small-charts',
   renderChunk(code, { fileName, moduleIds }) {
@@ -98,13 +98,19 @@ const threads = [
   { worker: 'sim/command/workers/worker.ts' },
   { 'rules-worker': 'src/rules/loading/rules-worker.ts' },
 ]
+/** The threads repeat much of the program. Functions and classes keep their names, for stack traces. */
+const shortVariables = {
+  compress: false,
+  mangle: { keepNames: true },
+  codegen: { removeWhitespace: false },
+}
 const workers = await Promise.all(
   threads.map((input) =>
     build({
       ...forNode,
       input,
       plugins: [http, validators],
-      output: { codeSplitting: false, comments },
+      output: { codeSplitting: false, comments, minify: shortVariables },
     }),
   ),
 )
