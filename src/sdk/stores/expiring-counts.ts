@@ -113,7 +113,7 @@ export class ExpiringCounts {
   delete(key: string): Promise<boolean> {
     return this.#inOrder(key, async () => {
       const state = await this.#read(key)
-      await Promise.all([state.counter, ...state.blocks].map((entry) => this.#end(key, entry)))
+      await Promise.all([state.counter, ...state.blocks].map(({ place }) => this.#refund(place)))
       return currentOf(state) !== undefined
     })
   }
@@ -130,14 +130,19 @@ export class ExpiringCounts {
     if (block === undefined) return this.#withinShare(counter, points)
     // After a block, the key has all its points.
     if (counter.leftMs > block.leftMs) await this.#refund(counter.place, points)
-    const raised = await this.#raise(block, points)
+    const raised = await this.#raise(key, block, points)
     return raised ?? { points: block.points + points, leftMs: block.leftMs }
   }
 
   /** Undefined if the block no longer exists. */
-  async #raise(block: Entry, points: number): Promise<Count | undefined> {
+  async #raise(key: string, block: Entry, points: number): Promise<Count | undefined> {
     if (points === 0) return this.#withinShare(block, 0)
-    const [raised] = await this.#take(block.place, points, [], true)
+    const others = block.place.kind === 'set' ? this.#usualBlockPlaces(key) : []
+    const [raised, usual] = await this.#take(block.place, points, others, true)
+    if (usual !== undefined && this.#isBlocking(usual)) {
+      await this.#refund(block.place, points)
+      return this.#raise(key, usual, points)
+    }
     if (raised.isRefused || raised.tokens > block.tokens) return this.#withinShare(raised, points)
     // Another process has just removed the block. These points must not start a new one.
     await this.#refund(block.place, points)
@@ -147,7 +152,7 @@ export class ExpiringCounts {
   /** Undefined if the key has no count. */
   async #addIfRunning(key: string, points: number): Promise<Count | undefined> {
     const { counter, blocks } = await this.#read(key, 0, true)
-    if (blocks[0] !== undefined) return this.#raise(blocks[0], points)
+    if (blocks[0] !== undefined) return this.#raise(key, blocks[0], points)
     return counter.points > 0 ? this.#add(key, points) : undefined
   }
 
@@ -214,18 +219,11 @@ export class ExpiringCounts {
     if (former?.tokens !== 0) await this.#refund(place)
     const block = await this.#write(place, points + place.extra)
     if (!isUsual) await this.#writeLength(key, place.lengthMs)
+    // A former `set` count is out of reach once the key has another length.
     const replaced = state.blocks.filter((other) => other.place.kind !== place.kind)
     if (counter.leftMs > block.leftMs) replaced.push(counter)
-    await Promise.all(replaced.map((entry) => this.#end(key, entry)))
+    await Promise.all(replaced.map((entry) => this.#refund(entry.place)))
     return block
-  }
-
-  /**
-   * A `set` count ends by losing its length, and keeps its tokens. In an empty window, hits that are
-   * under way would start a new count.
-   */
-  #end(key: string, { place }: Entry): Promise<void> {
-    return this.#refund(place.kind === 'set' ? counterPlace('length', key, FOREVER) : place)
   }
 
   /** A process that finds another length mixed with its own writes again. */
@@ -251,16 +249,32 @@ export class ExpiringCounts {
 
   /** Also adds `points` to the counter. */
   async #read(key: string, points = 0, mayFailOpen = false): Promise<KeyState> {
-    const { duration, blockDuration } = this.#settings
-    const others = [counterPlace('length', key, FOREVER)]
-    if (blockDuration > 0) others.push(blockPlace('block', key, blockDuration * 1_000))
-    const place = counterPlace('points', key, duration * 1_000 || FOREVER)
-    const [counter, length, ...blocks] = await this.#take(place, points, others, mayFailOpen)
-    if (length !== undefined && length.tokens > 0) {
-      const other = blockPlace('set', key, lengthOfTokens(length.tokens))
-      blocks.unshift(...(await this.#take(other, 0, [], mayFailOpen)))
-    }
+    const others = [counterPlace('length', key, FOREVER), ...this.#usualBlockPlaces(key)]
+    const place = counterPlace('points', key, this.#settings.duration * 1_000 || FOREVER)
+    const [counter, length, ...usual] = await this.#take(place, points, others, mayFailOpen)
+    const blocks = length?.tokens ? await this.#readBlocks(key, length, mayFailOpen) : usual
     return { counter, blocks: blocks.filter(({ tokens, leftMs }) => tokens > 0 && leftMs > 0) }
+  }
+
+  /**
+   * A usual block that refuses the key comes first. It empties the `set` count that it replaces, and
+   * late hits in that window look like a new count until they are returned.
+   */
+  async #readBlocks(key: string, length: Entry, mayFailOpen: boolean): Promise<Entry[]> {
+    const place = blockPlace('set', key, lengthOfTokens(length.tokens))
+    const [set, usual] = await this.#take(place, 0, this.#usualBlockPlaces(key), mayFailOpen)
+    if (usual === undefined) return [set]
+    return this.#isBlocking(usual) ? [usual, set] : [set, usual]
+  }
+
+  #isBlocking({ points, leftMs }: Entry): boolean {
+    return points > this.#settings.points && leftMs > 0
+  }
+
+  /** None without a `blockDuration`. */
+  #usualBlockPlaces(key: string): Place[] {
+    const { blockDuration } = this.#settings
+    return blockDuration > 0 ? [blockPlace('block', key, blockDuration * 1_000)] : []
   }
 
   /** Takes tokens at one place, and reads the others in the same call. */

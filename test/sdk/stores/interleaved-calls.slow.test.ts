@@ -1,5 +1,5 @@
 import { RateLimiterRes } from 'rate-limiter-flexible'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Random } from '../../../cluster/random.ts'
 import { mixedStream } from '../../../sim/engine/seeded-values.ts'
 import type { Check } from '../../../src/sdk/client/index.ts'
@@ -62,4 +62,34 @@ test.each([
     const admitted = (await Promise.all(calls)).flat().sort()
     expect(admitted, `seed ${seed}`).toEqual([1, 2, 3, 4, 5])
   }
+})
+
+const BLOCKING = { points: 5, duration: 60, blockDuration: 30 }
+
+test('a long block stays if a usual one replaces a custom count at the same time', async () => {
+  const cluster = await MemoryCluster.start(1, RULES)
+  const client = virtualClient(cluster, 0)
+  const refund: Client['refund'] = (check) => sleep(100).then(() => client.refund(check))
+  const slow = new RateLimiterWeir({ ...BLOCKING, client: { ...client, refund } })
+  const quick = new RateLimiterWeir({ ...BLOCKING, client })
+  await quick.consume('ann', 5, { customDuration: 600 })
+  const blocks = [slow.block('ann', 30), sleep(50).then(() => quick.block('ann', 3_600))]
+  await cluster.pause(90_000)
+  await Promise.all(blocks)
+  expect((await quick.get('ann'))?.msBeforeNext).toBeGreaterThan(3_500_000)
+})
+
+// Replicated counts only grow, and have room for 4,096 writes of a length.
+test('a key that is blocked again and again writes its custom duration once', async () => {
+  const cluster = await MemoryCluster.start(1, RULES)
+  const client = virtualClient(cluster, 0)
+  const check = vi.spyOn(client, 'check')
+  const limiter = new RateLimiterWeir({ ...BLOCKING, client })
+  for (let round = 0; round < 3; round++) {
+    await limiter.consume('ann', 5, { customDuration: 600 })
+    await limiter.block('ann', 30)
+    await cluster.pause(31_000)
+  }
+  const steps = check.mock.calls.flatMap(([call]) => ('all' in call ? call.all : []))
+  expect(steps.filter((step) => step?.key?.startsWith('length:') && step.cost)).toHaveLength(1)
 })
