@@ -12,6 +12,7 @@ const CONFIGURATION = [
   'vitest.config',
   'suites',
   'e2e/fresh-build',
+  'support/address-space',
   'support/compiled-sources',
   'support/fixed-seed',
   'support/patience',
