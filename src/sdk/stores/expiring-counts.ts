@@ -23,7 +23,7 @@ interface Settings {
 
 /** Where a count is. It expires `lengthMs` after its window has opened. */
 interface Place {
-  readonly kind: 'points' | 'block' | 'set' | 'length' | 'lock'
+  readonly kind: 'points' | 'block' | 'set' | 'length' | 'lock' | 'deleted'
   readonly key: string
   readonly lengthMs: number
   readonly windowMs: number
@@ -60,13 +60,14 @@ const SHARE_RETRY_MS = 2_000
 
 /**
  * Counts whose expiry can be set, as in Redis. A window of a node has a fixed length, and its readers
- * must know that length. So a key has up to five windows:
+ * must know that length. So a key has up to six windows:
  *
  *     points:KEY         the usual count, for `duration`
  *     block:WINDOW:KEY   a count above the limit that was set for `blockDuration`
  *     set:WINDOW:KEY     any other count that was set
  *     length:KEY         its time, as a number of tokens: see `tokensOfLength`
  *     lock:KEY           held while a process starts a count with a custom duration
+ *     deleted:KEY        a tombstone, so that hits under way do not bring a deleted count back
  *
  * Both kinds of set counts are called blocks here. A key that has had none needs one call for a hit.
  */
@@ -113,6 +114,7 @@ export class ExpiringCounts {
   delete(key: string): Promise<boolean> {
     return this.#inOrder(key, async () => {
       const state = await this.#read(key)
+      if (state.blocks.length > 0) await this.#take(tombstonePlace(key), 1)
       await Promise.all([state.counter, ...state.blocks].map(({ place }) => this.#refund(place)))
       return currentOf(state) !== undefined
     })
@@ -137,13 +139,15 @@ export class ExpiringCounts {
   /** Undefined if the block no longer exists. */
   async #raise(key: string, block: Entry, points: number): Promise<Count | undefined> {
     if (points === 0) return this.#withinShare(block, 0)
-    const others = block.place.kind === 'set' ? this.#usualBlockPlaces(key) : []
-    const [raised, usual] = await this.#take(block.place, points, others, true)
+    const others = [tombstonePlace(key)]
+    if (block.place.kind === 'set') others.push(...this.#usualBlockPlaces(key))
+    const [raised, tombstone, usual] = await this.#take(block.place, points, others, true)
     if (usual !== undefined && this.#isBlocking(usual)) {
       await this.#refund(block.place, points)
       return this.#raise(key, usual, points)
     }
-    if (raised.isRefused || raised.tokens > block.tokens) return this.#withinShare(raised, points)
+    const isRunning = raised.tokens > block.tokens && !tombstone?.tokens
+    if (raised.isRefused || isRunning) return this.#withinShare(raised, points)
     // Another process has just removed the block. These points must not start a new one.
     await this.#refund(block.place, points)
     return undefined
@@ -183,7 +187,7 @@ export class ExpiringCounts {
   /** Writes the points last, so that other processes see the count only when it is complete. */
   async #start(key: string, points: number, ms: number): Promise<Count> {
     const { place, isUsual } = this.#blockFor(key, points, ms)
-    await this.#refund(place)
+    await Promise.all([this.#refund(place), this.#refund(tombstonePlace(key))])
     if (!isUsual) await this.#writeLength(key, place.lengthMs)
     return this.#write(place, points + place.extra)
   }
@@ -215,7 +219,9 @@ export class ExpiringCounts {
     const { place, isUsual } = this.#blockFor(key, points, ms)
     // The counter refuses the key while one block replaces another.
     const missing = Math.max(0, points - state.counter.points)
-    const [counter, former] = await this.#take(state.counter.place, missing, [place])
+    const others = [place, tombstonePlace(key)]
+    const [counter, former, tombstone] = await this.#take(state.counter.place, missing, others)
+    if (tombstone?.tokens) await this.#refund(tombstone.place)
     if (former?.tokens !== 0) await this.#refund(place)
     const block = await this.#write(place, points + place.extra)
     if (!isUsual) await this.#writeLength(key, place.lengthMs)
@@ -321,6 +327,11 @@ function currentOf({ counter, blocks }: KeyState): Entry | undefined {
 
 function counterPlace(kind: Place['kind'], key: string, lengthMs: number): Place {
   return { kind, key: `${kind}:${key}`, lengthMs, windowMs: windowMsOf(lengthMs), extra: 0 }
+}
+
+/** It lasts as long as a lock, or until the key gets a new block. */
+function tombstonePlace(key: string): Place {
+  return counterPlace('deleted', key, LOCK_MS)
 }
 
 /** A rule has at most 64 different windows. Those of blocks are powers of two, so 28 serve all. */

@@ -93,3 +93,36 @@ test('a key that is blocked again and again writes its custom duration once', as
   const steps = check.mock.calls.flatMap(([call]) => ('all' in call ? call.all : []))
   expect(steps.filter((step) => step?.key?.startsWith('length:') && step.cost)).toHaveLength(1)
 })
+
+test.each([
+  { blockDuration: 0, seconds: 86_400 },
+  { blockDuration: 0, seconds: 0 },
+  { blockDuration: 86_400, seconds: 86_400 },
+])('hits that are under way do not bring a deleted block back: %j', async (settings) => {
+  const { blockDuration, seconds } = settings
+  const cluster = await MemoryCluster.start(1, RULES)
+  const open = (client: Client) => new RateLimiterWeir({ ...BLOCKING, blockDuration, client })
+  const direct = open(virtualClient(cluster, 0))
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const random = mixedStream(seed, 'delays')
+    const busy = open(withDelays(virtualClient(cluster, 0), random))
+    await direct.block(seed, seconds)
+    // A penalty is a hit that starts no block.
+    const hit = () => sleep(random.nextInt(300)).then(() => busy.penalty(seed))
+    const calls = [...Array.from({ length: CALLS }, hit), sleep(150).then(() => direct.delete(seed))]
+    await cluster.pause(61_000)
+    await Promise.all(calls)
+    expect(await direct.get(seed), `seed ${seed}`).toBeNull()
+  }
+})
+
+test.each(['set', 'consume'])('a count that %s starts right after a delete rises', async (start) => {
+  const cluster = await MemoryCluster.start(1, RULES)
+  const limiter = new RateLimiterWeir({ ...BLOCKING, client: virtualClient(cluster, 0) })
+  await limiter.block('ann', 30)
+  await limiter.delete('ann')
+  if (start === 'set') await limiter.set('ann', 1, 600)
+  else await limiter.consume('ann', 1, { customDuration: 600 })
+  await limiter.consume('ann')
+  expect((await limiter.get('ann'))?.consumedPoints).toBe(2)
+})
