@@ -109,20 +109,26 @@ test.each([
     await direct.block(seed, seconds)
     // A penalty is a hit that starts no block.
     const hit = () => sleep(random.nextInt(300)).then(() => busy.penalty(seed))
-    const calls = [...Array.from({ length: CALLS }, hit), sleep(150).then(() => direct.delete(seed))]
+    const calls = [
+      ...Array.from({ length: CALLS }, hit),
+      sleep(150).then(() => direct.delete(seed)),
+    ]
     await cluster.pause(61_000)
     await Promise.all(calls)
     expect(await direct.get(seed), `seed ${seed}`).toBeNull()
   }
 })
 
-test.each(['set', 'consume'])('a count that %s starts right after a delete rises', async (start) => {
-  const cluster = await MemoryCluster.start(1, RULES)
-  const limiter = new RateLimiterWeir({ ...BLOCKING, client: virtualClient(cluster, 0) })
-  await limiter.block('ann', 30)
-  await limiter.delete('ann')
-  if (start === 'set') await limiter.set('ann', 1, 600)
-  else await limiter.consume('ann', 1, { customDuration: 600 })
-  await limiter.consume('ann')
-  expect((await limiter.get('ann'))?.consumedPoints).toBe(2)
-})
+test.each(['set', 'consume'])(
+  'a count that %s starts right after a delete rises',
+  async (start) => {
+    const cluster = await MemoryCluster.start(1, RULES)
+    const limiter = new RateLimiterWeir({ ...BLOCKING, client: virtualClient(cluster, 0) })
+    await limiter.block('ann', 30)
+    await limiter.delete('ann')
+    if (start === 'set') await limiter.set('ann', 1, 600)
+    else await limiter.consume('ann', 1, { customDuration: 600 })
+    await limiter.consume('ann')
+    expect((await limiter.get('ann'))?.consumedPoints).toBe(2)
+  },
+)
