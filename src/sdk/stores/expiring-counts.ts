@@ -44,6 +44,8 @@ interface KeyState {
   readonly counter: Entry
   /** The running ones. The first has precedence over the counter. */
   readonly blocks: readonly Entry[]
+  /** Blocks with a tombstone. They hold only late hits, unless their `delete` has failed. */
+  readonly deleted: readonly Entry[]
 }
 
 /** The largest count of a window. */
@@ -67,7 +69,7 @@ const SHARE_RETRY_MS = 2_000
  *     set:WINDOW:KEY     any other count that was set
  *     length:KEY         its time, as a number of tokens: see `tokensOfLength`
  *     lock:KEY           held while a process starts a count with a custom duration
- *     deleted:KEY        a tombstone, so that hits under way do not bring a deleted count back
+ *     deleted:KEY        a tombstone: it hides deleted blocks until the hits under way have left them
  *
  * Both kinds of set counts are called blocks here. A key that has had none needs one call for a hit.
  */
@@ -114,8 +116,9 @@ export class ExpiringCounts {
   delete(key: string): Promise<boolean> {
     return this.#inOrder(key, async () => {
       const state = await this.#read(key)
-      if (state.blocks.length > 0) await this.#take(tombstonePlace(key), 1)
-      await Promise.all([state.counter, ...state.blocks].map(({ place }) => this.#refund(place)))
+      const blocks = [...state.blocks, ...state.deleted]
+      if (blocks.length > 0) await this.#take(tombstonePlace(key), 1)
+      await Promise.all([state.counter, ...blocks].map(({ place }) => this.#refund(place)))
       return currentOf(state) !== undefined
     })
   }
@@ -253,24 +256,31 @@ export class ExpiringCounts {
     )
   }
 
-  /** Also adds `points` to the counter. */
+  /** Also adds `points` to the counter. Each call that reads a block also reads the tombstone. */
   async #read(key: string, points = 0, mayFailOpen = false): Promise<KeyState> {
-    const others = [counterPlace('length', key, FOREVER), ...this.#usualBlockPlaces(key)]
+    const others = [counterPlace('length', key, FOREVER)]
+    const usual = this.#usualBlockPlaces(key)
+    if (usual.length > 0) others.push(tombstonePlace(key), ...usual)
     const place = counterPlace('points', key, this.#settings.duration * 1_000 || FOREVER)
-    const [counter, length, ...usual] = await this.#take(place, points, others, mayFailOpen)
-    const blocks = length?.tokens ? await this.#readBlocks(key, length, mayFailOpen) : usual
-    return { counter, blocks: blocks.filter(({ tokens, leftMs }) => tokens > 0 && leftMs > 0) }
+    const [counter, length, ...rest] = await this.#take(place, points, others, mayFailOpen)
+    const [tombstone, ...entries] = length?.tokens
+      ? await this.#readBlocks(key, length, mayFailOpen)
+      : rest
+    const blocks = entries.filter(({ tokens, leftMs }) => tokens > 0 && leftMs > 0)
+    if (tombstone?.tokens) return { counter, blocks: [], deleted: blocks }
+    return { counter, blocks, deleted: [] }
   }
 
   /**
-   * A usual block that refuses the key comes first. It empties the `set` count that it replaces, and
-   * late hits in that window look like a new count until they are returned.
+   * Returns the tombstone, and then the blocks. A usual block that refuses the key comes first. It empties
+   * the `set` count that it replaces, and late hits there look like a new count until they are returned.
    */
   async #readBlocks(key: string, length: Entry, mayFailOpen: boolean): Promise<Entry[]> {
     const place = blockPlace('set', key, lengthOfTokens(length.tokens))
-    const [set, usual] = await this.#take(place, 0, this.#usualBlockPlaces(key), mayFailOpen)
-    if (usual === undefined) return [set]
-    return this.#isBlocking(usual) ? [usual, set] : [set, usual]
+    const others = [tombstonePlace(key), ...this.#usualBlockPlaces(key)]
+    const [set, tombstone, usual] = await this.#take(place, 0, others, mayFailOpen)
+    if (usual === undefined) return [tombstone as Entry, set]
+    return [tombstone as Entry, ...(this.#isBlocking(usual) ? [usual, set] : [set, usual])]
   }
 
   #isBlocking({ points, leftMs }: Entry): boolean {

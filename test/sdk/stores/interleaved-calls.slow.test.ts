@@ -132,3 +132,57 @@ test.each(['set', 'consume'])(
     expect((await limiter.get('ann'))?.consumedPoints).toBe(2)
   },
 )
+
+test.each([
+  { blockDuration: 900, seconds: 900 },
+  { blockDuration: 900, seconds: 86_400 },
+  { blockDuration: 0, seconds: 86_400 },
+])('the limit holds after a block is deleted under steady traffic: %j', async (settings) => {
+  const { blockDuration, seconds } = settings
+  const callers = 8
+  const cluster = await MemoryCluster.start(1, RULES)
+  const open = (client: Client) => new RateLimiterWeir({ ...BLOCKING, blockDuration, client })
+  const direct = open(virtualClient(cluster, 0))
+  for (let seed = 0; seed < 3; seed++) {
+    const random = mixedStream(seed, 'delays')
+    await direct.block(seed, seconds)
+    let admitted = 0
+    let isBusy = true
+    const loops = Array.from({ length: callers }, async () => {
+      const limiter = open(withDelays(virtualClient(cluster, 0), random))
+      while (isBusy) {
+        await limiter.consume(seed).then(
+          () => admitted++,
+          (refusal: unknown) => expect(refusal).toBeInstanceOf(RateLimiterRes),
+        )
+      }
+    })
+    await cluster.pause(200)
+    await direct.delete(seed)
+    await cluster.pause(5_000)
+    isBusy = false
+    await cluster.pause(1_000)
+    await Promise.all(loops)
+    expect(admitted, `seed ${seed}`).toBeGreaterThan(0)
+    // Each caller can have one hit under way during the delete.
+    expect(admitted, `seed ${seed}`).toBeLessThanOrEqual(BLOCKING.points + callers)
+    const leftMs = (await direct.get(seed))?.msBeforeNext
+    expect(leftMs, `seed ${seed}`).toBeLessThanOrEqual((blockDuration || BLOCKING.duration) * 1_000)
+  }
+})
+
+test.each([30, 3_600])(
+  'a delete that has failed can be repeated: block of %d s',
+  async (seconds) => {
+    const cluster = await MemoryCluster.start(1, RULES)
+    const client = virtualClient(cluster, 0)
+    const limiter = new RateLimiterWeir({ ...BLOCKING, client })
+    const refund = () => Promise.reject(new Error('no node answers'))
+    await limiter.block('ann', seconds)
+    const failing = new RateLimiterWeir({ ...BLOCKING, client: { ...client, refund } })
+    await expect(failing.delete('ann')).rejects.toThrow()
+    await limiter.delete('ann')
+    await cluster.pause(5_000)
+    expect(await limiter.get('ann')).toBeNull()
+  },
+)
