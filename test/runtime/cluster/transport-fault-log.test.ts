@@ -68,6 +68,17 @@ test('a node whose seeds are silent is alone for this reason', () => {
   expect(lines).toEqual([expect.objectContaining({ event: 'joined_alone', problems: [detail] })])
 })
 
+test('silence is no reason while a node still waits for its first answer', () => {
+  for (const seeds of [['weir:4001'], []]) {
+    const problems = new JoinProblems(recordedLog().log, seeds, true)
+    expect(problems.current).toEqual([])
+    problems.tick({ ...ALONE, self: { ...ALONE.self, state: 'joining' } }, 0)
+    expect(problems.current).toEqual([])
+    problems.tick(ALONE, 3_000)
+    expect(problems.current).toHaveLength(1)
+  }
+})
+
 test('a node with a secret and without seeds is alone until another one finds it', () => {
   const problems = new JoinProblems(recordedLog().log, [], true)
   problems.tick(ALONE, 0)
