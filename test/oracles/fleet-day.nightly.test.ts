@@ -16,3 +16,9 @@ test('no summary contains a pod that has replaced another one behind a split', (
   expect(steps.join('; ')).toContain('blue-green to 7; blue-green to 7; heal; deploy to 14')
   expect({ violations, hasSummaries }).toEqual({ violations: [], hasSummaries: true })
 }, 240_000)
+
+test('after a split, a pod learns within one round of its peers which pods have left', () => {
+  const { steps, violations } = playDay(519_105_266, 60)
+  expect(steps.join('; ')).toContain('deploy to 49; blue-green to 3; heal')
+  expect(violations).toEqual([])
+}, 600_000)

@@ -1,6 +1,9 @@
 import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { Random } from '../../../cluster/random.ts'
-import { URGENT_COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import {
+  ABSENCE_INTERVAL_MS,
+  URGENT_COMPACTION_AFTER_MS,
+} from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Violation } from '../../../sim/checkers/oracle.ts'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
@@ -234,7 +237,12 @@ class Day {
     if (this.#trials) this.#trials.minorityShare = 0
     platform.dns = 'right'
     this.#steps.push('heal')
+    // A pod asks one peer at a time about the pods that have left behind the split. Few peers may know,
+    // and simulated ids are consecutive, so these peers can be the last ones in its round.
+    const roundEndMs = world.nowMs + (ready.length + 1) * ABSENCE_INTERVAL_MS
     world.runFor(25_000)
+    while (world.nowMs < roundEndMs && !ready.every((id) => this.#isExact(id)))
+      world.runFor(ABSENCE_INTERVAL_MS)
   }
 
   #expectShare(id: NodeId, right: number): void {
@@ -255,9 +263,13 @@ class Day {
   #expectExact(): void {
     for (const id of this.#fleet.ready) {
       const { reached, members } = this.#reach(id)
-      const isExact = reached === members && members === this.#fleet.ready.length
-      this.#expect(isExact, 'shares', `${id} reaches ${reached} of ${members}`)
+      this.#expect(this.#isExact(id), 'shares', `${id} reaches ${reached} of ${members}`)
     }
+  }
+
+  #isExact(id: NodeId): boolean {
+    const { reached, members } = this.#reach(id)
+    return reached === members && members === this.#fleet.ready.length
   }
 
   #expect(holds: boolean, oracle: keyof typeof INVARIANTS, what: string): void {
