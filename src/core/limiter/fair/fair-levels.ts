@@ -98,6 +98,22 @@ export function raiseEstimates(store: KeyStore, row: number, nowMs: number): voi
   }
 }
 
+/** The tokens that the counts show for a first-hit window that has opened at `openedMs`. */
+export function countedInWindow(
+  store: KeyStore,
+  row: number,
+  index: number,
+  openedMs: number,
+  nowMs: number,
+): number {
+  const limit = store.limits[index] as Limit
+  const first = Math.max(
+    firstSliceInWindow(limit, nowMs),
+    sliceAt(limit, Math.max(0, openedMs - 1)),
+  )
+  return countedSince(limit, store, row, index, first)
+}
+
 /**
  * Counts late admissions in a window that opens on its first hit. Tokens from before its opening must not count
  * in it, or it would hold the use of more than one period. If this node knows of no earlier window, they have

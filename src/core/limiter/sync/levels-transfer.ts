@@ -5,7 +5,7 @@ import { setWindow } from '../algorithms/first-hit-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { countedUnits } from '../changes/derived-level.ts'
 import { decideFromNowOn } from '../changes/limit-change.ts'
-import { isFairBucket, lowestLevel } from '../fair/fair-levels.ts'
+import { countedInWindow, isFairBucket, isWithinLimits, lowestLevel } from '../fair/fair-levels.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { type Limit, policiesOf } from '../limit.ts'
 import { SELF } from '../store/actor-table.ts'
@@ -302,8 +302,12 @@ function applyKeyLevels(
     const levelMax = store.conservativeLevel(key, limit, nowMs) + debtMax
     store.setLevel(key, limit, Math.min(levelMax, level + unknownToSender), nowMs)
     if (!definition.algorithm.opensOnFirstHit) continue
-    const inUse = Math.floor(store.bucketLevel(key, limit))
     const times = { openedMs: nowMs - timeMs, usedMs: nowMs }
+    // If this node's clock is behind, its fold still has a slice of the previous window that the sender's lacks.
+    const inUseMax = isWithinLimits(store, key, nowMs)
+      ? Math.max(level, countedInWindow(store, key, limit, times.openedMs, nowMs))
+      : Number.POSITIVE_INFINITY
+    const inUse = Math.min(inUseMax, Math.floor(store.bucketLevel(key, limit)))
     setWindow(definition, store, key, limit, inUse, times)
   }
   store.table.setFlag(key, ACTING)
