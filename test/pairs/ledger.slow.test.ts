@@ -153,3 +153,24 @@ test('the allotment of a holder that has restarted keeps no tokens from other re
   }
   expect((await LEDGER.play(sequence, 726_400_098)).wrong).toEqual([])
 })
+
+test('an owner that has restarted knows the usage of each limit after a reload', async () => {
+  const free = [{ algorithm: 'fixed-window', opens: 'first-hit', rate: '240/30d' }] as const
+  const months = [
+    { algorithm: 'calendar-window', rate: '120/month' },
+    { algorithm: 'calendar-window', rate: '180/month' },
+  ] as const
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 0, cost: 1 },
+    { action: 'set key', node: 0, limits: months },
+    { action: 'check', node: 0, cost: 120 },
+    { action: 'restart', node: 2 },
+    { action: 'override', limits },
+    { action: 'check', node: 1, cost: 3 },
+    { action: 'override' },
+    { action: 'read', node: 0, asksUsage: true },
+  ]
+  const properties = { drain_on_deny: true } as const
+  const file = { properties, limits: { free, pro: free }, other: limits }
+  expect((await play({ key: 'key-630', file, steps }, 19_105_379)).wrong).toEqual([])
+})

@@ -115,7 +115,12 @@ export function wordsOfLimits(limits: readonly Limit[]): readonly number[] {
       continue
     }
     const { rate, burst, algorithm } = limit.policy
-    const letter = (isHistory(limit) ? HISTORY_LETTER : algorithmLetter(algorithm)).charCodeAt(0)
+    // `storeOf` takes a history from the table, which may have another rate with equal slices.
+    if (isHistory(limit)) {
+      words.push(burst | 0, 0, 0, HISTORY_LETTER.charCodeAt(0) << UPPER_BITS, 0)
+      continue
+    }
+    const letter = algorithmLetter(algorithm).charCodeAt(0)
     words.push(burst | 0, rate.count | 0, rate.periodMs | 0)
     words.push((letter << UPPER_BITS) | (rate.periodMs / WORD), (rate.count / WORD) | 0)
   }

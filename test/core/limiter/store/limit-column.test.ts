@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
+import { historyOf } from '../../../../src/core/limiter/algorithms/history.ts'
 import { createLimit } from '../../../../src/core/limiter/limit.ts'
 import type { Algorithm, LimitPolicy } from '../../../../src/core/limiter/policy.ts'
 import { ActorTable, SELF } from '../../../../src/core/limiter/store/actor-table.ts'
@@ -86,4 +87,20 @@ test('limits that differ in any number are different', () => {
   table.assignKey(key)
   expect(store.hasLimitsOf(key)).toBe(false)
   expect(store.ofKey(key).hasUnknownLimits).toBe(true)
+})
+
+test('a history is that of the table, whichever rate has caused it', () => {
+  const policy = { rate: { count: 10, periodMs: 1_000 }, burst: 10 }
+  const daily = (count: number): LimitPolicy => {
+    return {
+      rate: { count, periodMs: 86_400_000 },
+      burst: count,
+      algorithm: { type: 'sliding-window' },
+    }
+  }
+  const { table, keys } = createTable([policy, daily(1)])
+  const [key] = keys
+  const history = historyOf(unknownLimit(daily(240), GOSSIP_MS))
+  table.withLimits([...limitsOf([policy]), history]).assignKey(key)
+  expect(table.ofKey(key).hasLimitsOf(key)).toBe(true)
 })
