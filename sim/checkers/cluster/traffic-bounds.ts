@@ -26,6 +26,8 @@ const WINDOW_MS = 10_000
  */
 const WORD_BYTES = 5
 const NUMBER_BYTES = 9
+/** The id of the key, the fingerprint of its limits, and a duration. */
+const REFUSED_KEY_BYTES = NUMBER_BYTES + 2 * WORD_BYTES
 
 /** What a node has sent in a window. `numbers` are those in the counts of its gossip. */
 const EMPTY_WINDOW = {
@@ -45,7 +47,8 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
 /**
  * Invariant 19: bytes and messages per node stay within these formulas, in a window T = 10 s.
  *
- *     frame     ≤ 64 + 5·counts + 54·checks + 54·decisions + 1 kB·digest blocks + names + addresses
+ *     frame     ≤ 64 + 5·counts + 54·checks + 54·decisions + 1 kB·digest blocks + 19·refused keys
+ *                 + names + addresses
  *     gossip    ≤ T/(0.9·g) + 2 + T/50 ms for early flushes + 1 per 2,500 numbers
  *     sync      ≤ peers·⌈N/23⌉·(T/g + 2), and as many again for each new link
  *     digest    ≤ (T/5 s + 2 + peers + 2·new links + peers·changes + changes of peers + losses)·⌈limits/48⌉
@@ -184,6 +187,7 @@ function messageBytesMax(message: Message): number {
         head +
         membersBytes(message.members) +
         countsBytes(message.counts) +
+        (message.refusedKeys?.length ?? 0) * REFUSED_KEY_BYTES +
         (message.weightReport === undefined
           ? 0
           : (2 + 2 * message.weightReport.tables.length) * WORD_BYTES)
