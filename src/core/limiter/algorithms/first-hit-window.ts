@@ -21,8 +21,7 @@ export const firstHitWindow: LimitAlgorithm = {
    * ones, and replicas would count the current ones for too long.
    */
   oldestActiveSlice(limit, buckets, key, index, nowMs) {
-    const openedIn = sliceAt(limit, Math.max(0, buckets.bucketTimeMs(key, index) - 1))
-    return Math.max(firstSliceInWindow(limit, nowMs), openedIn)
+    return firstSliceSinceOpening(limit, buckets.bucketTimeMs(key, index), nowMs)
   },
   lastUseMs({ policy }, buckets, key, index) {
     const passed = buckets.bucketLevel(key, index) % 1
@@ -53,6 +52,11 @@ export const firstHitWindow: LimitAlgorithm = {
     if (units <= 0) return 0
     return Math.max(0, windowEndMs(limit, buckets.bucketTimeMs(key, index)) - nowMs)
   },
+}
+
+/** The oldest slice that can hold tokens of a window that has opened at `openedMs`. */
+export function firstSliceSinceOpening(limit: Limit, openedMs: number, nowMs: number): number {
+  return Math.max(firstSliceInWindow(limit, nowMs), sliceAt(limit, Math.max(0, openedMs - 1)))
 }
 
 /** Sets the tokens of a window, also of one that has ended. */

@@ -2,7 +2,7 @@ import { lowestFold } from '../../../../crdt/fold.ts'
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
-import { setWindow } from '../algorithms/first-hit-window.ts'
+import { firstSliceSinceOpening, setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
 import type { Limit } from '../limit.ts'
 import { ELSEWHERE } from '../store/actor-table.ts'
@@ -107,11 +107,7 @@ export function countedInWindow(
   nowMs: number,
 ): number {
   const limit = store.limits[index] as Limit
-  const first = Math.max(
-    firstSliceInWindow(limit, nowMs),
-    sliceAt(limit, Math.max(0, openedMs - 1)),
-  )
-  return countedSince(limit, store, row, index, first)
+  return countedSince(limit, store, row, index, firstSliceSinceOpening(limit, openedMs, nowMs))
 }
 
 /**
