@@ -1,5 +1,5 @@
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
-import { reserve } from '../../core/limiter/store/key-table.ts'
+import { reserve } from '../../core/limiter/store/reserved-memory.ts'
 
 /** Number of keys that can have a mark at the same time. A power of two. */
 const MARKS = 2 ** 20
@@ -28,7 +28,7 @@ export class KeyMarks {
   }
 
   set({ hi, lo }: KeyHash, mark: 'carried' | 'changed', generation = this.generation): void {
-    this.#marks ??= new Int32Array(reserve(MARKS * Int32Array.BYTES_PER_ELEMENT))
+    this.#marks ??= reserve(Int32Array, MARKS)
     this.#marks[hi & (MARKS - 1)] = mark === 'carried' ? (lo + 2 * generation) | 1 : lo & ~1
   }
 }

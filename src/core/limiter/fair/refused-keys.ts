@@ -1,6 +1,6 @@
 import type { Refused } from '../decision.ts'
 import type { Limit } from '../limit.ts'
-import { reserve } from '../store/key-table.ts'
+import { reserve } from '../store/reserved-memory.ts'
 
 /**
  * Nodes need this time to notice a split. Each side already gets only a part of a key's checks then, so a key at
@@ -54,7 +54,7 @@ export class RefusedKeys {
   }
 
   set(key: number, recoveryMs: number): void {
-    this.#recoveryMs ??= new Float64Array(reserve(this.#rowsMax * Float64Array.BYTES_PER_ELEMENT))
+    this.#recoveryMs ??= reserve(Float64Array, this.#rowsMax)
     this.#recoveryMs[key] = recoveryMs
   }
 

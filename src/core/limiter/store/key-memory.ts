@@ -13,10 +13,11 @@ import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
 import { IssuedLeases } from './issued-leases.ts'
-import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW, reserve } from './key-table.ts'
+import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW } from './key-table.ts'
 import { LostKeys } from './lost-keys.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
 import { OverfilledKeys } from './overfilled-keys.ts'
+import { reserve } from './reserved-memory.ts'
 import { datedLimit, rowLayout } from './row-layout.ts'
 
 export interface KeyMemoryOptions {
@@ -102,8 +103,8 @@ export class KeyMemory {
       limits.some(({ calendar }) => calendar !== undefined),
     )
     this.rowDoubles = rowDoubles
-    this.doubles = new Float64Array(reserve(keysMax * rowDoubles * Float64Array.BYTES_PER_ELEMENT))
-    const words = new Uint32Array(this.doubles.buffer)
+    this.doubles = reserve(Float64Array, keysMax * rowDoubles)
+    const words = new Uint32Array(this.doubles.buffer, 0, keysMax * stride)
     this.table = new KeyTable(keysMax, words, stride)
     const unsentTokens = { words, offset: unsentTokensOffset, stride }
     this.dirtyKeys = new DirtyKeys(this.table, unsentTokens, onFlushRequest)

@@ -1,3 +1,5 @@
+import { ballast, reserve } from './reserved-memory.ts'
+
 /**
  * The memory of one rule: rows in flat typed arrays behind an open-addressing index. It is
  * allocated once with its maximum size, so that no key needs an allocation and no growth stalls a
@@ -52,15 +54,6 @@ const KNOWN_ROWS_MIN = 256
  * page of memory for itself, and finding it would miss the caches of the processor.
  */
 const SMALL_INDEX_KEYS = 16_384
-
-/**
- * Reserves zeroed memory, whose pages the operating system provides when they are first used. It is
- * a `SharedArrayBuffer` only because V8 does not count those. V8 would count the whole size of an
- * `ArrayBuffer`, even if it is unused, and start garbage collections because of it.
- */
-export function reserve(bytes: number): SharedArrayBuffer {
-  return new SharedArrayBuffer(bytes)
-}
 
 export class KeyTable {
   readonly rowsMax: number
@@ -230,7 +223,7 @@ export class KeyTable {
       this.#knownRows = Math.min(this.rowsMax, row * 2)
       const rowBytes = this.#stride * this.#words.BYTES_PER_ELEMENT
       const bytes = this.#knownRows * rowBytes + this.#index.byteLength
-      this.knownMemory = new ArrayBuffer(bytes)
+      this.knownMemory = ballast(bytes)
     }
     return row
   }
@@ -263,7 +256,7 @@ export class KeyTable {
 }
 
 function createIndex(keysMax: number): Uint32Array {
-  return new Uint32Array(reserve(nextPowerOfTwo(keysMax * 2) * Uint32Array.BYTES_PER_ELEMENT))
+  return reserve(Uint32Array, nextPowerOfTwo(keysMax * 2))
 }
 
 function nextPowerOfTwo(least: number): number {

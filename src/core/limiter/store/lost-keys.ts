@@ -1,3 +1,5 @@
+import { reserve } from './reserved-memory.ts'
+
 const DAY_MS = 86_400_000
 /** After as many losses as a table has rows, 3% of the other keys seem lost, too. */
 const CELLS_PER_ROW = 8
@@ -19,7 +21,7 @@ export class LostKeys {
   }
 
   add(hi: number, lo: number, nowMs: number): void {
-    this.#days ??= new Uint16Array(this.#cells)
+    this.#days ??= reserve(Uint16Array, this.#cells)
     const day = Math.floor(nowMs / DAY_MS) + 1
     for (let probe = 0; probe < CELLS_PER_KEY; probe++) {
       const cell = this.#cellOf(hi, lo, probe)

@@ -1,5 +1,5 @@
 import type { Limit } from '../algorithms/limit-algorithm.ts'
-import { reserve } from './key-table.ts'
+import { reserve } from './reserved-memory.ts'
 
 /** A lowered level is in hundredths of the limit's units, so that each percent is exact. */
 export const LOWERED_SCALE = 100
@@ -19,8 +19,7 @@ export class LoweredLevels {
 
   constructor(rowsMax: number, limits: number) {
     this.#stride = LEVELS + limits
-    const bytes = rowsMax * this.#stride * Float64Array.BYTES_PER_ELEMENT
-    this.#doubles = new Float64Array(reserve(bytes))
+    this.#doubles = reserve(Float64Array, rowsMax * this.#stride)
   }
 
   /** The percent at which the levels of a key drain. 0 if the key has none. */

@@ -1,4 +1,4 @@
-import { reserve } from './key-table.ts'
+import { reserve } from './reserved-memory.ts'
 
 /** A reservation can be settled for an hour, and other tokens come back sooner. */
 const KEPT_MS = 3_600_000
@@ -23,7 +23,7 @@ export class OverfilledKeys {
 
   /** `forMs`: how long the key must be known, if that is longer than reservations need. */
   add(key: number, nowMs: number, forMs = 0): void {
-    this.#changedMs ??= new Float64Array(reserve(this.#rowsMax * Float64Array.BYTES_PER_ELEMENT))
+    this.#changedMs ??= reserve(Float64Array, this.#rowsMax)
     this.#changedMs[key] = nowMs
     this.#untilMs = Math.max(this.#untilMs, nowMs + Math.max(KEPT_MS, forMs))
   }

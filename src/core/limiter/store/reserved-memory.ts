@@ -1,0 +1,38 @@
+/// <reference lib="es2024.arraybuffer" />
+/// <reference lib="es2024.sharedmemory" />
+
+/**
+ * Large buffers whose pages take memory only when they are first used.
+ *
+ * An ordinary buffer comes from `calloc`. After a large one was freed, glibc serves the next from used
+ * pages and fills all of them with zeros, so an empty table would take its full size. V8 maps a buffer
+ * with a `maxByteLength` itself, and returns its pages to the operating system when it is collected.
+ */
+
+/** Smaller buffers are not worth a mapping, of which a process has a limited number. */
+const MAPPED_BYTES_MIN = 128 * 1024
+
+interface ArrayType<Numbers> {
+  readonly BYTES_PER_ELEMENT: number
+  new (buffer: ArrayBufferLike, byteOffset: number, length: number): Numbers
+}
+
+/**
+ * An array of zeros. Its buffer is shared only because V8 does not count those. V8 would count the whole
+ * size of an `ArrayBuffer`, even if it is unused, and start garbage collections because of it.
+ *
+ * Give each further view of the buffer a length, too. Otherwise V8 reads the length at each access.
+ */
+export function reserve<Numbers>(type: ArrayType<Numbers>, length: number): Numbers {
+  const bytes = length * type.BYTES_PER_ELEMENT
+  return new type(new SharedArrayBuffer(bytes, mapping(bytes)), 0, length)
+}
+
+/** A buffer that is never used, and that V8 counts. */
+export function ballast(bytes: number): ArrayBuffer {
+  return new ArrayBuffer(bytes, mapping(bytes))
+}
+
+function mapping(bytes: number): { maxByteLength?: number } {
+  return bytes < MAPPED_BYTES_MIN ? {} : { maxByteLength: bytes }
+}
