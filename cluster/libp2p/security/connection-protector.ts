@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import type { ConnectionProtector, MultiaddrConnection } from '@libp2p/interface'
-import { type ProtectorComponents, preSharedKey } from '@libp2p/pnet'
 import xsalsa20 from 'xsalsa20'
 import type { AcceptedKeys } from './accepted-keys.ts'
 
@@ -11,7 +10,8 @@ const GREETING = Buffer.from('\x13/multistream/1.0.0\n')
 type Keys = readonly [primary: Uint8Array, ...others: Uint8Array[]]
 
 /**
- * Encrypts connections as libp2p's private networks do, but accepts several keys.
+ * Encrypts connections as libp2p's private networks do, but accepts several keys. The package
+ * `@libp2p/pnet` cannot do that, and never frees its ciphers.
  *
  * In that protocol, each end sends a nonce and then encrypts all bytes with XSalsa20. It does not name
  * the key. But the dialler speaks first and always begins with the same message, so the other end can
@@ -31,70 +31,100 @@ export class KeyringProtector {
     return this.#keyOfConnection.get(connection)
   }
 
-  /** For the options of libp2p. */
-  readonly create = (components: ProtectorComponents): ConnectionProtector => ({
-    protect: async (connection, options) => {
-      const keys = this.#keys.all as Keys
-      if (keys.length > 1) return this.#protectWithAny(connection, keys)
-      this.#keyOfConnection.set(connection, keys[0])
-      return preSharedKey({ psk: keys[0] })(components).protect(connection, options)
-    },
+  /** For the options of libp2p, whose timeouts for the handshake also cover the nonces. */
+  readonly create = (): ConnectionProtector => ({
+    protect: async (connection) => this.#protect(connection, this.#keys.all as Keys),
   })
 
-  /** libp2p's timeouts for the handshake also cover the nonces. */
-  #protectWithAny(connection: MultiaddrConnection, keys: Keys): MultiaddrConnection {
+  #protect(connection: MultiaddrConnection, keys: Keys): MultiaddrConnection {
+    const ciphers = new ConnectionCiphers(connection)
     // The first use decides: a dialler writes first, and the other end reads first.
-    const choose = (key: Uint8Array) => {
+    const open = (nonce: Uint8Array, key: Uint8Array) => {
       const chosen = this.#keyOfConnection.get(connection) ?? key
       this.#keyOfConnection.set(connection, chosen)
-      return chosen
+      return ciphers.open(nonce, chosen)
     }
     return {
       ...connection,
-      // With an unknown key, the handshake fails as it does with a single wrong one.
-      source: decrypt(connection.source, (head) => choose(findKey(keys, head) ?? keys[0])),
-      sink: (plain) => connection.sink(encrypt(plain, () => choose(keys[0]))),
+      // With an unknown key, the handshake fails.
+      source: decrypt(connection.source, (head) => open(head, findKey(keys, head) ?? keys[0])),
+      sink: (plain) => connection.sink(encrypt(plain, (nonce) => open(nonce, keys[0]))),
     }
   }
 }
 
 type Chunks = Parameters<MultiaddrConnection['sink']>[0]
 type Cipher = ReturnType<typeof xsalsa20>
+/** Encrypts or decrypts the next bytes of one direction. */
+type Crypt = (bytes: Uint8Array) => Uint8Array
 
-async function* encrypt(plain: Chunks, chooseKey: () => Uint8Array): AsyncGenerator<Uint8Array> {
-  const nonce = randomBytes(NONCE_BYTES)
-  yield nonce
-  let cipher: Cipher | undefined
-  try {
-    for await (const chunk of plain) {
-      cipher ??= createCipher(nonce, chooseKey())
-      yield cipher.update(chunk.subarray())
+/**
+ * Finalises the ciphers of a connection when its socket closes. All ciphers of a process share one small
+ * memory, which the garbage collector does not free. The end of a stream cannot tell when to do it,
+ * because libp2p abandons the streams of a failed handshake.
+ */
+class ConnectionCiphers {
+  readonly #ciphers: Cipher[] = []
+  #closedMs: number | undefined
+
+  /** A transport reports the end of a connection only by setting its time. */
+  constructor({ timeline }: MultiaddrConnection) {
+    this.#closedMs = timeline.close
+    Object.defineProperty(timeline, 'close', {
+      configurable: true,
+      enumerable: true,
+      get: () => this.#closedMs,
+      set: (closedMs: number) => {
+        this.#closedMs = closedMs
+        for (const cipher of this.#ciphers.splice(0)) cipher.finalize()
+      },
+    })
+  }
+
+  open(head: Uint8Array, key: Uint8Array): Crypt {
+    this.#assertOpen()
+    const cipher = createCipher(head, key)
+    this.#ciphers.push(cipher)
+    return (bytes) => {
+      this.#assertOpen()
+      return cipher.update(bytes)
     }
-  } finally {
-    cipher?.finalize()
+  }
+
+  #assertOpen(): void {
+    if (this.#closedMs !== undefined) throw new Error('the connection is closed')
   }
 }
 
-/** `chooseKey` gets the nonce and at least the greeting. */
+async function* encrypt(
+  plain: Chunks,
+  open: (nonce: Uint8Array) => Crypt,
+): AsyncGenerator<Uint8Array> {
+  const nonce = randomBytes(NONCE_BYTES)
+  yield nonce
+  let crypt: Crypt | undefined
+  for await (const chunk of plain) {
+    crypt ??= open(nonce)
+    yield crypt(chunk.subarray())
+  }
+}
+
+/** `open` gets the nonce and at least the greeting. */
 async function* decrypt(
   encrypted: Chunks,
-  chooseKey: (head: Buffer) => Uint8Array,
+  open: (head: Buffer) => Crypt,
 ): AsyncGenerator<Uint8Array> {
   let head = Buffer.alloc(0)
-  let cipher: Cipher | undefined
-  try {
-    for await (const chunk of encrypted) {
-      if (cipher !== undefined) {
-        yield cipher.update(chunk.subarray())
-        continue
-      }
-      head = Buffer.concat([head, chunk.subarray()])
-      if (head.length < NONCE_BYTES + GREETING.length) continue
-      cipher = createCipher(head, chooseKey(head))
-      yield cipher.update(head.subarray(NONCE_BYTES))
+  let crypt: Crypt | undefined
+  for await (const chunk of encrypted) {
+    if (crypt !== undefined) {
+      yield crypt(chunk.subarray())
+      continue
     }
-  } finally {
-    cipher?.finalize()
+    head = Buffer.concat([head, chunk.subarray()])
+    if (head.length < NONCE_BYTES + GREETING.length) continue
+    crypt = open(head)
+    yield crypt(head.subarray(NONCE_BYTES))
   }
 }
 

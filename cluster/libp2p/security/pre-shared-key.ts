@@ -1,17 +1,15 @@
-import '../promise-with-resolvers.ts'
-import { generateKey } from '@libp2p/pnet'
+import { randomBytes } from 'node:crypto'
 
 /** Three lines: the type, the encoding, and 32 random bytes in hexadecimal. */
 const PRE_SHARED_KEY_FORMAT = /^\/key\/swarm\/psk\/1\.0\.0\/\r?\n\/base16\/\r?\n[0-9a-f]{64}\s*$/
-const PRE_SHARED_KEY_BYTES = 95
+const KEY_BYTES = 32
 
 /**
  * Creates a key in the file format of libp2p's private networks. All nodes of a cluster share one.
  */
 export function generatePreSharedKey(): Uint8Array {
-  const key = new Uint8Array(PRE_SHARED_KEY_BYTES)
-  generateKey(key)
-  return key
+  const hex = randomBytes(KEY_BYTES).toString('hex')
+  return new TextEncoder().encode(`/key/swarm/psk/1.0.0/\n/base16/\n${hex}`)
 }
 
 /**
