@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type GossipsubEvents, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { RPC } from '@chainsafe/libp2p-gossipsub/message'
-import type { PubSub } from '@libp2p/interface'
+import type { PeerId, PubSub } from '@libp2p/interface'
 import type { GossipOnLinks } from './link/gossip-on-links.ts'
 import { GOSSIP_RPC_BYTES_MAX, IWANT_MESSAGES_MAX, OVERLAY_REST_MS } from './resource-limits.ts'
 
@@ -134,6 +134,22 @@ export function slowHeartbeatUnless(
   })
 }
 
+/** The members of gossipsub that keep its peers. */
+interface PeerTable {
+  readonly peers: Map<string, PeerId>
+  removePeer(peer: PeerId): void
+}
+
+/**
+ * Gossipsub also records the subscriptions and grafts that it reads after it has removed their sender.
+ * But it removes only a peer that it lists.
+ */
+export function forgetGossipPeer(pubsub: unknown, peer: PeerId): void {
+  const table = pubsub as PeerTable
+  table.peers.set(peer.toString(), peer)
+  table.removePeer(peer)
+}
+
 /** The method of gossipsub that sends everything. */
 interface RpcSender {
   sendRpc(peer: string, rpc: RPC): boolean
@@ -207,8 +223,9 @@ function gossipsubOptions({ topic, fanout, gossipIntervalMs }: GossipOptions) {
       IPColocationFactorWeight: 0,
       behaviourPenaltyWeight: 0,
       appSpecificWeight: 0,
-      // Without scores there is nothing to do every second.
-      decayInterval: 3_600_000,
+      // There are no scores to decay. But the same timer removes the records of old messages and peers.
+      decayInterval: 60_000,
+      retainScore: 0,
     },
     // Otherwise a restarted node would stay out of the mesh for a minute. (The spelling is
     // gossipsub's.)

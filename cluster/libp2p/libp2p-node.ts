@@ -17,6 +17,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { MEMBER_ADDRESSES_MAX, MEMBERS_MAX } from '../resource-limits.ts'
+import { forgetDepartedPeers } from './departed-peers.ts'
 import { createGossipsub, type GossipOptions } from './gossipsub.ts'
 import { SharedPort } from './link/shared-port.ts'
 import {
@@ -60,14 +61,14 @@ const EXCLUSIVE_PORT = { noDelay: true, exclusive: true }
  * Creates a libp2p node without starting it. Contains every option that differs from libp2p's
  * defaults, with the reason.
  */
-export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNode> {
+export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNode> {
   const { sharedPort = new SharedPort(), preSharedKey } = options
   const keys =
     preSharedKey instanceof AcceptedKeys
       ? preSharedKey
       : new AcceptedKeys(preSharedKey && [preSharedKey])
   const protector = new KeyringProtector(keys)
-  return createLibp2p({
+  const node = await createLibp2p({
     start: false,
     privateKey: options.privateKey,
     addresses: { listen: [...options.listen] },
@@ -105,6 +106,9 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
       // Only the redial loop reconnects.
       reconnectRetries: 0,
     },
+    // By default, the entry of a connected peer expires after six hours. Gossipsub would then not learn
+    // that the peer disconnects.
+    peerStore: { maxPeerAge: Number.POSITIVE_INFINITY },
     // A ping needs a stream, which costs 0.7 ms. Heartbeats and keepalives detect failures faster.
     connectionMonitor: { pingInterval: PING_INTERVAL_MS },
     services: {
@@ -119,6 +123,8 @@ export function createLibp2pNode(options: CreateLibp2pOptions): Promise<Libp2pNo
       }),
     },
   })
+  forgetDepartedPeers(node)
+  return node
 }
 
 function createConnectionGater(

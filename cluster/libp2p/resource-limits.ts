@@ -165,6 +165,9 @@ export const GOSSIP_STREAM_MS = 1_000
  */
 export const GOSSIP_CHECK_INTERVAL_MS = 5_000
 
+/** libp2p forgets a peer this long after its last connection. By then, it has processed its messages. */
+export const DEPARTED_PEER_MS = 5_000
+
 /** When stopping: time to send queued frames, and then time to close libp2p. */
 export const STOP_FLUSH_MS = 250
 export const STOP_CLOSE_MS = 700

@@ -429,6 +429,7 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#knownPeers.delete(peer)
     this.#lostPeers.delete(peer)
     this.#redialLoop.remove(peer)
+    this.#keys.forget(peer)
     this.#links.disconnect(peer, 'this peer is forgotten')
   }
 

@@ -147,9 +147,9 @@ export class Dialler {
       // With the other kinds, the peer is known to answer by now.
       const timeoutMs = kind === 'connection' ? this.#timeoutMs : OVERLAY_DIAL_TIMEOUT_MS
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
-      const connection = await this.#node.dial(target, {
-        signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
-      })
+      const connection = await withTimeout(signal, timeoutMs, (signal) =>
+        this.#node.dial(target, { signal }),
+      )
       if (signal.aborted) connection.abort(new Error('this dial was cancelled'))
       return { type: 'connected', peer: connection.remotePeer.toString() as NodeId }
     } catch (thrown) {
@@ -172,5 +172,28 @@ export class Dialler {
       reason,
       error,
     })
+  }
+}
+
+/**
+ * Calls `act` with a signal that aborts with `cancelled` or after the time. With `AbortSignal.any`,
+ * `cancelled` would keep an entry for each attempt, and the signal of a seed lives as long as the node.
+ */
+async function withTimeout<Result>(
+  cancelled: AbortSignal,
+  timeoutMs: number,
+  act: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  cancelled.throwIfAborted()
+  const attempt = new AbortController()
+  const cancel = () => attempt.abort(cancelled.reason)
+  const expire = () => attempt.abort(new DOMException('there is no answer', 'TimeoutError'))
+  const timer = setTimeout(expire, timeoutMs).unref()
+  cancelled.addEventListener('abort', cancel)
+  try {
+    return await act(attempt.signal)
+  } finally {
+    clearTimeout(timer)
+    cancelled.removeEventListener('abort', cancel)
   }
 }

@@ -26,8 +26,10 @@ interface Seed {
   readonly peersByIp: Map<string, NodeId>
   /** IP addresses that belong to this node itself. */
   readonly ownIps: Set<string>
-  /** IP addresses at which a member has answered, even if it has ended since. */
+  /** Those of `ips` at which a member has answered, even if it has ended since. */
   readonly memberIps: Set<string>
+  /** Whether a member has ever answered at an address of another node. */
+  hasLedToMember: boolean
   /** Whether the peer that the address names has been a member. A linked one is not dialled. */
   namesMember: boolean
 }
@@ -91,6 +93,7 @@ export class Seeds {
       peersByIp: new Map(),
       ownIps: new Set(),
       memberIps: new Set(),
+      hasLedToMember: false,
       namesMember: false,
     }
     this.#seeds.set(key, seed)
@@ -118,8 +121,8 @@ export class Seeds {
   /** Whether no seed leads to another node. Also true without seeds. */
   get leadOnlyToSelf(): boolean {
     const isOnlySelf = (seed: Seed) => {
-      const others = [...seed.peersByIp.keys(), ...seed.memberIps, ...unreachedIps(seed)]
-      return seed.isComplete && others.every((ip) => this.#isOwn(seed, ip))
+      const others = [...seed.peersByIp.keys(), ...unreachedIps(seed)]
+      return seed.isComplete && !seed.hasLedToMember && others.every((ip) => this.#isOwn(seed, ip))
     }
     return !this.#usesMulticast && [...this.#seeds.values()].every(isOnlySelf)
   }
@@ -137,7 +140,11 @@ export class Seeds {
       const named = namedPeer(seed.address)
       seed.namesMember ||= named !== undefined && isMember(named)
       if (seed.namesMember) continue
-      for (const [ip, peer] of seed.peersByIp) if (isMember(peer)) seed.memberIps.add(ip)
+      for (const [ip, peer] of seed.peersByIp) {
+        if (!isMember(peer)) continue
+        seed.memberIps.add(ip)
+        seed.hasLedToMember ||= !this.#isOwn(seed, ip)
+      }
       count += Math.max(seed.isComplete ? 0 : 1, unreachedIps(seed).length)
     }
     return count
@@ -165,6 +172,7 @@ export class Seeds {
         ? resolved
         : [...new Set([...resolved, ...seed.ips])].slice(0, MEMBERS_MAX)
       dropOtherIps(seed.ips, seed.peersByIp)
+      dropOtherIps(seed.ips, seed.memberIps)
     }
     const silent: string[] = []
     const refused: string[] = []
@@ -269,7 +277,7 @@ function unreachedIps({ ips, ownIps, memberIps }: Seed): string[] {
   )
 }
 
-function dropOtherIps(ips: readonly string[], found: Map<string, NodeId>): void {
+function dropOtherIps(ips: readonly string[], found: Map<string, NodeId> | Set<string>): void {
   for (const ip of found.keys()) if (!ips.includes(ip)) found.delete(ip)
 }
 

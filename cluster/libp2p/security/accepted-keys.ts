@@ -48,6 +48,10 @@ export class AcceptedKeys {
     return this.#keys.length === 0 || (key !== undefined && this.#includes(key))
   }
 
+  forget(peer: NodeId): void {
+    this.#keyOfPeer.delete(peer)
+  }
+
   #includes(key: Uint8Array): boolean {
     return this.#keys.some((accepted) => Buffer.compare(accepted, key) === 0)
   }
