@@ -470,7 +470,11 @@ export class Replica {
     if (this.membership.mode.isLarge && this.#gossipSchedule.isFlushDue(nowMs))
       this.#gossiper.tick(nowMs)
     this.#forwarder.flush(this.membership.placement.view, nowMs)
-    for (const event of this.membership.takeEvents()) this.#outbox.emit(event)
+    for (const event of this.membership.takeEvents()) {
+      const isEvicted = event.type === 'member_forgotten' && !this.membership.record(event.id)
+      if (isEvicted) this.#forget(event.id)
+      this.#outbox.emit(event)
+    }
     const effects = this.#outbox.takeEffects()
     for (const event of effects.events) this.lostCopies.onEvent(event, nowMs)
     return effects

@@ -23,6 +23,10 @@ export function ringPointsOf(member: NodeId): Uint32Array {
   return points
 }
 
+export function forgetRingPoints(member: NodeId): void {
+  pointCache.delete(member)
+}
+
 /**
  * hashring keeps its servers in plain objects. The prefix makes an id like `__proto__` an ordinary
  * name.

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Placement } from './placement.ts'
+import { forgetRingPoints } from './ring-points.ts'
 
 /** The members that own keys at present, and how many keys each of them gets. */
 export class Ring {
@@ -30,7 +31,7 @@ export class Ring {
 
   /** `capacity`: how many times the usual number of keys the node wants to own. */
   setCapacity(id: NodeId, capacity: number, nowMs: number): void {
-    this.forget(id)
+    this.#capacities.delete(id)
     if (capacity > 1) this.#capacities.set(id, capacity)
     if (!this.placement.has(id) || this.placement.capacityOf(id) === capacity) return
     const placement = this.placementOf(this.placement.members)
@@ -42,6 +43,7 @@ export class Ring {
 
   forget(id: NodeId): void {
     this.#capacities.delete(id)
+    forgetRingPoints(id)
   }
 
   placementOf(members: readonly NodeId[]): Placement {

@@ -31,6 +31,11 @@ export function internActor(node: NodeId, incarnation: number): Actor {
   return fresh
 }
 
+export function forgetInterned(node: NodeId): void {
+  records.delete(node)
+  actors.delete(node)
+}
+
 function addToPool<Value>(values: Map<NodeId, Value>, node: NodeId, value: Value): void {
   if (values.size >= MEMBERS_MAX && !values.has(node)) values.clear()
   values.set(node, value)

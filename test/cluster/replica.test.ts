@@ -5,6 +5,7 @@ import {
   FORWARD_TIMEOUT_MS_MAX,
   IDLE_TICK_MS,
   JOIN_TIMEOUT_MS,
+  MEMBERS_MAX,
   REST_AFTER_MS,
   REST_TICK_MS,
   RESYNC_AFTER_STALL_MS,
@@ -13,7 +14,7 @@ import {
 import { TickSchedule } from '../../cluster/tick-schedule.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
-import { n1, n2, n3, nodeOptions } from '../support/core/nodes.ts'
+import { memberRecord, n1, n2, n3, nodeOptions } from '../support/core/nodes.ts'
 import { DEMO, settledCluster } from '../support/core/virtual-cluster.ts'
 import { clusterWithKey } from './owned-key.ts'
 
@@ -266,4 +267,15 @@ describe('a leaving node', () => {
     const answer = cluster.check(n2, { key })
     expect(answer).toMatchObject({ allowed: false, consistency: 'exact' })
   })
+})
+
+test('a member that makes room in a full table is forgotten by all components', () => {
+  const { replica } = new Node(nodeOptions([DEMO]), seededRandom(1), 0)
+  const forget = vi.spyOn(replica.peerMetadata, 'forget')
+  for (let member = 0; member < MEMBERS_MAX; member++) {
+    replica.membership.merge(memberRecord(`gone-${member}`, 'joining'), member)
+    replica.membership.merge(memberRecord(`gone-${member}`, 'left'), member)
+  }
+  replica.takeEffects(MEMBERS_MAX)
+  expect(forget.mock.calls).toEqual([['gone-0']])
 })

@@ -3,6 +3,7 @@ import type { PeerMetadataTable } from '../../../cluster/membership/peer-metadat
 import type { Message } from '../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../cluster/outbox.ts'
 import type { Transport } from '../../../cluster/transport.ts'
+import { forgetInterned } from '../../../cluster/wire/intern-pool.ts'
 import { decodeMessage, type MalformedReason } from '../../../cluster/wire/message-codec.ts'
 import { MessageEncoder } from '../../../cluster/wire/message-encoder.ts'
 import { OLDEST_PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
@@ -77,6 +78,7 @@ export class PeerMessages {
 
   forget(peer: NodeId): void {
     this.#newerPeers.delete(peer)
+    forgetInterned(peer)
   }
 
   /** A later release may send further messages. This is no fault, and is logged once per peer. */
