@@ -71,6 +71,8 @@ export class CarriedUse {
     const { book } = this.#host
     for (const name of rearrangedRules(previous, book)) this.#rearranged.add(name)
     this.#idle.update(book, this.#host.timeMs(), true)
+    const counted = new Set(this.#host.core.limiter.rules.map(({ rule }) => ruleNameOf(rule.name)))
+    for (const name of this.#rearranged) if (!counted.has(name)) this.#rearranged.delete(name)
     this.forgetAll()
     this.#markOverrides(book)
   }

@@ -26,6 +26,10 @@ export class OvershootForwards {
     const minute = Math.floor(nowMs / MINUTE_MS)
     if (minute === this.#minute) return
     this.#minute = minute
+    this.#driver.core.overshoot.forwards.regroup((counter) => {
+      const rule = ruleNameOf(counter)
+      return this.#checks.rules.has(rule) ? rule : undefined
+    })
     this.#atLastMinute = this.#atThisMinute
     this.#atThisMinute = this.totals()
   }

@@ -1,4 +1,6 @@
 import type { Counter } from 'prom-client'
+import type { DescriptorLimits } from '../../rules/definition.ts'
+import { configuredPaths } from '../../rules/envoy/descriptor-tree.ts'
 import type { Observations } from './histogram.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
@@ -37,8 +39,10 @@ export class EnvoyMetrics {
   readonly #calls: Observations
   readonly #errors: Counter
   readonly #loads: Record<'success' | 'error', Counter>
+  #limits: DescriptorLimits | undefined
 
-  constructor(registry: MetricRegistry) {
+  constructor(registry: MetricRegistry, limits: DescriptorLimits | undefined) {
+    this.#limits = limits
     for (const count of COUNTS) {
       registry.collectCounter(
         `ratelimit_service_rate_limit_${count}`,
@@ -63,6 +67,15 @@ export class EnvoyMetrics {
     }
     // A node starts with valid limits.
     this.countLoad('success')
+  }
+
+  /** Replaces the configuration. The series of the limits that it has lost end. */
+  setLimits(limits: DescriptorLimits | undefined): void {
+    const previous = this.#limits
+    this.#limits = limits
+    if (previous?.version === limits?.version || this.#series.size === 0) return
+    const remaining = new Set(seriesIds(limits))
+    for (const id of seriesIds(previous)) if (!remaining.has(id)) this.#series.delete(id)
   }
 
   /** `path`: the keys of the limit, with the values that the configuration has for them. */
@@ -96,6 +109,10 @@ export class EnvoyMetrics {
   countLoad(result: 'success' | 'error'): void {
     this.#loads[result].inc()
   }
+}
+
+function seriesIds(limits: DescriptorLimits | undefined): string[] {
+  return configuredPaths(limits).map(({ domain, path }) => JSON.stringify(labelsOf(domain, path)))
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type Counter, Registry } from 'prom-client'
 import type { FallbackReason, ForwardResult } from '../../../cluster/event.ts'
 import type { MalformedReason } from '../../../cluster/wire/message-codec.ts'
+import type { RulesDefinition } from '../../rules/definition.ts'
 import { EVENT_TYPES, type EventType } from '../timeline/timeline-event.ts'
 import { CheckCounters, type CountedRules } from './check-counters.ts'
 import { registerCheckMetrics } from './check-metrics.ts'
@@ -63,6 +64,7 @@ const LAG_BUCKETS = [0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1
 export interface VersionedRules extends CountedRules {
   /** Equal for rules with the same definitions. */
   readonly version: string
+  readonly definition?: Pick<RulesDefinition, 'descriptorLimits'>
 }
 
 /** A metric with all its series. */
@@ -146,7 +148,7 @@ export class Metrics {
     )
     this.snapshots = new SnapshotMetrics(registry)
     this.quotas = new QuotaMetrics(registry)
-    this.envoy = new EnvoyMetrics(registry)
+    this.envoy = new EnvoyMetrics(registry, book.definition?.descriptorLimits)
     this.events = registry.counters('rate_limiter_events_total', 'type', [...EVENT_TYPES, 'limits'])
     this.#config = new ConfigMetrics(book.version, registry)
     this.rejectedRequests = new RejectedRequests(registry, this.checks.recentAnswers)
@@ -163,7 +165,10 @@ export class Metrics {
 
   /** Replaces the rules. Removed rules are no longer counted. */
   setRules(book: VersionedRules): void {
+    const previous = [...this.checks.rules.keys()]
     this.checks.setRules(book)
+    for (const rule of previous) if (!this.checks.rules.has(rule)) this.quotas.removeRule(rule)
+    this.envoy.setLimits(book.definition?.descriptorLimits)
     this.#config.setVersion(book.version)
   }
 

@@ -33,6 +33,10 @@ export class QuotaMetrics {
     this.#requests.inc({ rule, result: 'denied' }, denied)
   }
 
+  removeRule(rule: string): void {
+    for (const result of ['allowed', 'denied']) this.#requests.remove({ rule, result })
+  }
+
   countDropped(): void {
     this.#dropped.inc()
   }

@@ -27,12 +27,22 @@ export type ForwardReason = (typeof FORWARD_REASONS)[number]
 
 /** Counts the forwarded checks since the start of the node. */
 export class ForwardCounts {
-  /** By the name of the counter. */
+  /** By the name of the counter, or of its rule. */
   readonly byRule = new Map<string, Map<ForwardReason, number>>()
 
-  add(name: string, reason: ForwardReason): void {
+  add(name: string, reason: ForwardReason, checks = 1): void {
     const rule = ruleOfLimitsName(name)
     const counts = this.byRule.get(rule) ?? new Map<ForwardReason, number>()
-    this.byRule.set(rule, counts.set(reason, (counts.get(reason) ?? 0) + 1))
+    this.byRule.set(rule, counts.set(reason, (counts.get(reason) ?? 0) + checks))
+  }
+
+  /** Moves the counts of each counter to its rule. Without a rule, they end. */
+  regroup(ruleOf: (counter: string) => string | undefined): void {
+    const counters = [...this.byRule]
+    this.byRule.clear()
+    for (const [counter, counts] of counters) {
+      const rule = ruleOf(counter)
+      if (rule !== undefined) for (const [reason, checks] of counts) this.add(rule, reason, checks)
+    }
   }
 }
