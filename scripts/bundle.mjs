@@ -14,6 +14,7 @@ const root = resolve(import.meta.dirname, '..')
 // `worker`, and a node for `rules-worker`.
 const folder = resolve(root, 'dist/bin')
 
+const FONT = join(root, 'node_modules/@fontsource/inter')
 const OPENTELEMETRY = /^@opentelemetry\/[^/]+$/
 
 /**
@@ -75,7 +76,7 @@ const program = await build({
     validators,
     smallCharts,
     oneByte,
-    { name: 'assets', generateBundle: addAssets },
+    { name: 'fonts', generateBundle: addFonts },
     // Its CommonJS modules would add a megabyte, because unused code in them cannot be removed.
     { name: 'opentelemetry', resolveId: { filter: { id: OPENTELEMETRY }, handler: moduleOf } },
   ],
@@ -129,6 +130,8 @@ const styles = ['theme', 'page', 'cluster', 'keys', 'demo'].map((name) =>
   readFileSync(join(root, `ui/styles/${name}.css`)),
 )
 
+const packages = packagesIn([program, commonJs, ...workers, page])
+
 // What Node has compiled of the former files is of no use.
 rmSync(resolve(root, 'dist/cache'), { recursive: true, force: true, maxRetries: 3 })
 replaceFiles(
@@ -143,6 +146,8 @@ replaceFiles(
       readFileSync(join(root, 'ui', name)),
     ]),
     ['ui/style.css', Buffer.concat(styles)],
+    ['THIRD-PARTY-LICENSES.txt', licenceTexts(packages)],
+    ...componentFiles(packages),
   ]),
 )
 
@@ -153,13 +158,13 @@ function contentsOf({ output }) {
 /** The ECMAScript modules of a package for bundlers. Undefined if it has the same for Node. */
 function moduleOf(name) {
   const folder = join(root, 'node_modules', name)
-  const { module } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  const { module } = manifestIn(folder)
   return module && join(folder, module)
 }
 
 /** The sources of what programs can import, by the names of their files in the bundle. */
 function libraryEntries(isWanted = () => true) {
-  const { exports = {} } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  const { exports = {} } = manifestIn(root)
   const modules = Object.values(exports).filter((target) => typeof target === 'object')
   return Object.fromEntries(
     modules
@@ -171,27 +176,51 @@ function libraryEntries(isWanted = () => true) {
   )
 }
 
-/** Adds the fonts that reports contain, and the licences of all packages in the bundle. */
-function addAssets(_options, bundle) {
-  const font = join(root, 'node_modules/@fontsource/inter')
-  for (const name of readdirSync(join(font, 'files'))) {
+function manifestIn(folder) {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+}
+
+/** Adds the fonts that reports contain. */
+function addFonts() {
+  for (const name of readdirSync(join(FONT, 'files'))) {
     if (!/^inter-(latin|greek)-(400|700)-normal\.woff2?$/.test(name)) continue
-    const source = readFileSync(join(font, 'files', name))
+    const source = readFileSync(join(FONT, 'files', name))
     this.emitFile({ type: 'asset', fileName: `fonts/${name}`, source })
   }
-  const modules = Object.values(bundle).flatMap(({ moduleIds = [] }) => moduleIds)
-  const packages = modules.flatMap(
-    (id) => id.match(/^.*\/node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? [],
-  )
-  const source = licenceTexts(new Set([font, ...packages]))
-  this.emitFile({ type: 'asset', fileName: 'THIRD-PARTY-LICENSES.txt', source })
+}
+
+/** The folder and the `package.json` of each package in these builds. */
+function packagesIn(builds) {
+  const modules = builds.flatMap(({ output }) => output).flatMap(({ moduleIds = [] }) => moduleIds)
+  const places = modules.flatMap((id) => id.match(/^.*\/node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? [])
+  return [...new Set([FONT, ...places])].map((place) => ({ place, manifest: manifestIn(place) }))
+}
+
+/**
+ * Tells scanners what the bundle contains. Each package gets a `package.json`, because that is what
+ * Syft and Trivy look for with their default settings. `bom.json` lists them all as CycloneDX. If it
+ * were named `*.cdx.json`, Trivy would report each package twice.
+ */
+function componentFiles(packages) {
+  const byId = new Map(packages.map(({ manifest: one }) => [`${one.name}@${one.version}`, one]))
+  const files = []
+  const components = []
+  for (const id of [...byId.keys()].sort()) {
+    const { name, version, license } = byId.get(id)
+    files.push([`components/${id}/package.json`, `${JSON.stringify({ name, version, license })}\n`])
+    const purl = `pkg:npm/${id.replace(/^@/, '%40')}`
+    const licenses = license === undefined ? [] : [{ expression: license }]
+    components.push({ type: 'library', name, version, purl, licenses })
+  }
+  const component = { type: 'application', name: 'weir', version: manifestIn(root).version }
+  const list = { bomFormat: 'CycloneDX', specVersion: '1.5', metadata: { component }, components }
+  return [...files, ['components/bom.json', `${JSON.stringify(list)}\n`]]
 }
 
 /** Each licence text once, below the names of its packages. */
-function licenceTexts(folders) {
+function licenceTexts(packages) {
   const namesByText = new Map()
-  for (const place of folders) {
-    const manifest = JSON.parse(readFileSync(join(place, 'package.json'), 'utf8'))
+  for (const { place, manifest } of packages) {
     const text = licenceText(place, manifest)
     const names = namesByText.get(text) ?? new Set()
     namesByText.set(text, names.add(`${manifest.name} ${manifest.version}`))

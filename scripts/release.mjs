@@ -1,6 +1,7 @@
 // `npm run release`: builds everything that users can install into the folder `release`, or into a new
 // folder that is given. Two runs give the same files. Needs Debian, whose libraries are in the container
 // image, Go, which builds the packages for Debian and RPM, programs of binutils, and pip.
+// Fails unless its Node is the newest of that line, or `--accept-old-node` is given.
 
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -16,10 +17,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
-import { listComponents, NODE } from './release/components.mjs'
+import { basename, dirname, join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { buildExecutable } from './release/executable.mjs'
 import { writeImage } from './release/image.mjs'
+import { NODE, whyOutdated } from './release/node.mjs'
 import { pack, root, run } from './release/tools.mjs'
 import { buildWheel } from './release/wheel.mjs'
 
@@ -28,6 +30,21 @@ const MACHINES = [
   { name: 'x64', arch: 'amd64', strip: 'x86_64-linux-gnu-strip' },
   { name: 'arm64', arch: 'arm64', strip: 'aarch64-linux-gnu-strip' },
 ]
+
+const { values: flags, positionals } = parseArgs({
+  options: { 'accept-old-node': { type: 'boolean' } },
+  allowPositionals: true,
+})
+
+const outdated = whyOutdated(NODE)
+if (outdated !== undefined) {
+  console.error(outdated)
+  if (!flags['accept-old-node']) {
+    console.error('NODE in scripts/release/node.mjs must be the newest version in the registry.')
+    console.error(`To release with Node ${NODE} anyway, run: npm run release -- --accept-old-node`)
+    process.exit(1)
+  }
+}
 
 const missing = ['go', ...MACHINES.map(({ strip }) => strip)].filter((program) => {
   return spawnSync(program, ['--help']).error !== undefined
@@ -39,14 +56,14 @@ if (missing.length > 0) {
   process.exit(1)
 }
 
-const [target = join(root, 'release')] = process.argv.slice(2)
+const [target = join(root, 'release')] = positionals
 const work = mkdtempSync(join(tmpdir(), 'weir-release-'))
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 // Archives contain this time instead of the present one.
 process.env.SOURCE_DATE_EPOCH = run('git', ['log', '-1', '--format=%ct']).trim()
 
 // Only its own folder may have files of an earlier run.
-if (process.argv.length === 2) rmSync(target, { recursive: true, force: true })
+if (positionals.length === 0) rmSync(target, { recursive: true, force: true })
 mkdirSync(target)
 try {
   console.log('building the program and the npm package …')
@@ -63,10 +80,8 @@ try {
   console.log('building the container image and the Helm chart …')
   writeImage({ programs, version, archive, work: join(work, 'image') })
   run(process.execPath, ['scripts/chart.mjs', target])
-  writeFileSync(
-    join(target, 'components.cdx.json'),
-    `${JSON.stringify(listComponents(), undefined, 2)}\n`,
-  )
+  const list = 'components.cdx.json'
+  copyFileSync(join(dirname(programs.get('amd64')), list), join(target, list))
   writeFileSync(join(target, 'NOTES.md'), notes())
   writeFileSync(join(target, 'SHA256SUMS'), checksums())
   console.log(run('ls', ['-l', target]))
@@ -111,7 +126,7 @@ function buildFor({ name, arch, strip }, nodes) {
   }
   const archive = join(target, `weir-${version}-linux-${name}.tar.gz`)
   pack(work, archive, ['-I', 'gzip -9n'], basename(folder))
-  const env = { ARCH: arch, VERSION: version, PROGRAM: program }
+  const env = { ARCH: arch, VERSION: version, FOLDER: folder }
   for (const packager of ['deb', 'rpm']) {
     const options = ['--config', 'deploy/packages/nfpm.yaml', '--packager', packager]
     run('go', ['run', PACKAGER, 'package', ...options, '--target', target], { env })

@@ -10,7 +10,7 @@ overrides:
   deb: { depends: [libc6, libstdc++6, libatomic1, systemd | systemd-standalone-sysusers] }
   rpm: { depends: [libstdc++, libatomic, systemd] }
 contents:
-  - { src: "${PROGRAM}", dst: /usr/bin/weir, expand: true, file_info: { mode: 0755 } }
+  - { src: "${FOLDER}/weir", dst: /usr/bin/weir, expand: true, file_info: { mode: 0755 } }
   - { src: deploy/weir.service, dst: /usr/lib/systemd/system/weir.service }
   - { src: deploy/packages/sysusers.conf, dst: /usr/lib/sysusers.d/weir.conf }
   # In a new installation, installed.sh adds `waitForSeeds: true`.
@@ -18,6 +18,7 @@ contents:
   - { src: deploy/rules.yaml, dst: /etc/weir/rules.yaml, type: config|noreplace }
   - { src: LICENSE, dst: /usr/share/doc/weir/copyright }
   - { src: dist/bin/THIRD-PARTY-LICENSES.txt, dst: /usr/share/doc/weir/THIRD-PARTY-LICENSES.txt }
+  - { src: "${FOLDER}/components.cdx.json", dst: /usr/share/doc/weir/components.cdx.json, expand: true }
 scripts:
   postinstall: deploy/packages/installed.sh
   preremove: deploy/packages/removing.sh

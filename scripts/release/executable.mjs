@@ -1,12 +1,13 @@
-// Builds the program as one executable file: Node with the bundle in it.
+// Builds the program as one executable file: Node with the bundle in it. Writes the list of its
+// components beside it, as `components.cdx.json`.
 //
 //   node executable.mjs FILE     for this machine, with the Node that runs this script
 
 import { execFileSync } from 'node:child_process'
 import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-
-const root = resolve(import.meta.dirname, '../..')
+import { dirname, join, resolve } from 'node:path'
+import { listComponents } from './components.mjs'
+import { root, run } from './tools.mjs'
 
 if (process.argv[1] === import.meta.filename) {
   buildExecutable({ node: process.execPath, output: resolve(process.argv[2]) })
@@ -30,6 +31,11 @@ export function buildExecutable({ node, builder = node, output }) {
   execFileSync(builder, ['--build-sea', config], { stdio: ['ignore', 'ignore', 'inherit'] })
   rmSync(config)
   chmodSync(output, 0o755)
+  const list = listComponents(run(builder, ['--print', 'process.versions.node']).trim())
+  writeFileSync(
+    join(dirname(output), 'components.cdx.json'),
+    `${JSON.stringify(list, undefined, 2)}\n`,
+  )
 }
 
 /** The files of the program by their paths in the executable file. */
@@ -40,5 +46,6 @@ function modules() {
     .filter((file) => file.isFile())
     .map((file) => join(file.parentPath, file.name))
   const names = paths.map((path) => [path.slice(folder.length + 1), path]).sort()
-  return Object.fromEntries(names.filter(([name]) => name !== 'main.js'))
+  // Scanners do not look into the file.
+  return Object.fromEntries(names.filter(([name]) => !/^(main\.js$|components\/)/.test(name)))
 }

@@ -64,9 +64,14 @@ function fillRoot(folder, program, architecture) {
   run('apt-get', [...options, 'update'])
   const libraries = ['libstdc++6', 'libatomic1']
   run('apt-get', [...options, 'install', '--yes', '--download-only', ...libraries])
-  for (const name of readdirSync(join(apt, 'archives')).filter((it) => it.endsWith('.deb'))) {
-    run('dpkg-deb', ['--extract', join(apt, 'archives', name), system])
-  }
+  const archives = readdirSync(join(apt, 'archives')).filter((name) => name.endsWith('.deb'))
+  const records = archives.sort().map((name) => {
+    const archive = join(apt, 'archives', name)
+    run('dpkg-deb', ['--extract', archive, system])
+    return `${run('dpkg-deb', ['--field', archive])}Status: install ok installed\n`
+  })
+  mkdirSync(join(system, 'var/lib/dpkg'), { recursive: true })
+  writeFileSync(join(system, 'var/lib/dpkg/status'), records.join('\n'))
   run('scripts/release/image-root.sh', [folder, program, system])
   const files = readdirSync(join(folder, 'lib')).map((name) => join(folder, 'lib', name))
   const needed = run('objdump', ['--private-headers', program, ...files]).matchAll(/NEEDED +(\S+)/g)

@@ -1,12 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { Docker } from '../deploy/docker.ts'
 import { noRelease, releaseFile, releaseFolder } from '../support/installation/built-release.ts'
+import { componentsIn, listedComponents } from '../support/installation/components.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { expectOneLimit, firstAnswer, ONE_LIMIT_RULES } from '../support/processes/one-limit.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 // Loads the container image, and runs three nodes of it.
 
@@ -14,6 +16,8 @@ const IMAGE = /-image\.tar$/
 const NETWORK = 'weir-image-test'
 const NAMES = ['weir-1', 'weir-2', 'weir-3']
 const BYTES_MAX = 70e6
+const COMPONENTS = 'usr/share/weir/components'
+const DEBIAN_PACKAGES = ['libatomic1', 'libc6', 'libgcc-s1', 'libstdc++6']
 const docker = new Docker()
 const missing = noRelease ?? docker.missing
 
@@ -27,16 +31,41 @@ const read = (path: string) => {
   const text = execFileSync('tar', ['-xOf', releaseFile(IMAGE), `./${path}`], { encoding: 'utf8' })
   return JSON.parse(text)
 }
-const readBlob = ({ digest }: Descriptor) => read(`blobs/${digest.replace(':', '/')}`)
+const pathOf = ({ digest }: Descriptor) => `blobs/${digest.replace(':', '/')}`
+
+function layersFor(processor: string): Descriptor[] {
+  const images: Descriptor[] = read(pathOf(read('index.json').manifests[0])).manifests
+  const image = images.find(({ platform }) => platform.architecture === processor)
+  return read(pathOf(image as Descriptor)).layers
+}
 
 describe.skipIf(noRelease !== undefined)('the image', () => {
   test.for(['amd64', 'arm64'])('is small for %s', (processor, { task }) => {
-    const images: Descriptor[] = readBlob(read('index.json').manifests[0]).manifests
-    const image = images.find(({ platform }) => platform.architecture === processor)
-    const layers: Descriptor[] = readBlob(image as Descriptor).layers
-    const bytes = layers.reduce((sum, { size }) => sum + size, 0)
+    const bytes = layersFor(processor).reduce((sum, { size }) => sum + size, 0)
     task.meta.figures = { artefact: `image, ${processor}`, bytes }
     expect(bytes).toBeLessThan(BYTES_MAX)
+  })
+
+  test.for(['amd64', 'arm64'])('tells scanners what it contains for %s', (processor) => {
+    const { folder } = folderOfTest()
+    for (const layer of layersFor(processor)) {
+      const unpack = 'tar -xOf "$0" "./$1" | tar -xz -C "$2"'
+      execFileSync('sh', ['-c', unpack, releaseFile(IMAGE), pathOf(layer), folder])
+    }
+    const text = (path: string) => readFileSync(join(folder, path), 'latin1')
+    const all = listedComponents(readFileSync(releaseFile(/^components\.cdx\.json$/), 'utf8'))
+    const [, version] = /\0node\.js\/v([\d.]+)/.exec(text(`${COMPONENTS}/node`)) ?? []
+    const { manifests, listed } = componentsIn(join(folder, COMPONENTS))
+    expect(listed).toEqual(all)
+    expect([...manifests, `node ${version}`].sort()).toEqual(all)
+
+    const query = [`--admindir=${folder}/var/lib/dpkg`, '--list']
+    const rows = execFileSync('dpkg-query', query, { encoding: 'utf8' }).matchAll(
+      /^ii +([^\s:]+)/gm,
+    )
+    expect([...rows].map(([, name]) => name)).toEqual(DEBIAN_PACKAGES)
+    expect(text('etc/os-release')).toMatch(/^VERSION_ID=/m)
+    expect(text('etc/debian_version')).toMatch(/^\d/)
   })
 })
 

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { noRelease, releaseFile, releaseFolder } from '../support/installation/built-release.ts'
+import { licensedPackages, listedComponents } from '../support/installation/components.ts'
 import { repository } from '../support/repository-copy.ts'
 
 // The files that describe a release: checksums, components and notes.
@@ -22,21 +23,14 @@ test('has the checksum of each file', ({ skip }) => {
 
 test('lists each package that the program contains', ({ skip }) => {
   skip(noRelease !== undefined, noRelease)
-  const licences = execFileSync(
-    'tar',
-    ['-xzOf', releaseFile(/-linux-x64\.tar\.gz$/), '--wildcards', '*/THIRD-PARTY-LICENSES.txt'],
-    { encoding: 'utf8' },
-  )
-  const shipped = licences.match(/^(@[\w-]+\/)?[\w.-]+ \d+\.\d+\.\d+\S*$/gm)
-  const { bomFormat, components } = JSON.parse(read('components.cdx.json')) as {
-    readonly bomFormat: string
-    readonly components: readonly { group?: string; name: string; version: string }[]
+  const archived = (name: string) => {
+    const words = ['-xzOf', releaseFile(/-linux-x64\.tar\.gz$/), '--wildcards', `*/${name}`]
+    return execFileSync('tar', words, { encoding: 'utf8' })
   }
-  const listed = components.map(({ group, name, version }) => {
-    return `${group === undefined ? '' : `${group}/`}${name} ${version}`
-  })
-  expect(bomFormat).toBe('CycloneDX')
-  expect(listed).toEqual(expect.arrayContaining([...new Set(shipped)]))
+  const list = read('components.cdx.json')
+  expect(listedComponents(list)).toEqual(licensedPackages(archived('THIRD-PARTY-LICENSES.txt')))
+  expect(listedComponents(list)).toContainEqual(expect.stringMatching(/^node \d/))
+  expect(archived('components.cdx.json')).toBe(list)
 })
 
 test('has the notes of the changelog', ({ skip }) => {

@@ -4,6 +4,7 @@ import nodeModule from 'node:module'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { brokenLinks } from '../../guards/manual-rules.ts'
+import { componentsIn, licensedPackages } from '../../support/installation/components.ts'
 import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { repository } from '../../support/repository-copy.ts'
@@ -75,10 +76,18 @@ describe('the packed package', () => {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name).slice(installed.length + 1))
     const shipped =
-      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG)\.md|docs\/(?!internals).+\.(md|json|svg|png))$/
+      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/components\/(bom|.+\/package)\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG)\.md|docs\/(?!internals).+\.(md|json|svg|png))$/
     expect(files.filter((file) => !shipped.test(file))).toEqual([licences])
     expect(files).toContain('LICENSE')
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([])
+  })
+
+  test('tells scanners each bundled library', () => {
+    const text = readFileSync(join(installed, licences), 'utf8')
+    const libraries = licensedPackages(text)
+    expect(libraries).toContain('libp2p 2.10.0')
+    const { manifests, listed } = componentsIn(join(installed, 'dist/bin/components'))
+    expect({ manifests, listed }).toEqual({ manifests: libraries, listed: libraries })
   })
 
   test('holds all that its README, its changelog and the index of its manual link to', () => {

@@ -20,7 +20,8 @@ function run(command: string, ...words: readonly string[]): void {
 
 function build(name: string): string {
   const root = join(WEIR_COMMAND, '../../..')
-  run(process.execPath, join(root, 'scripts/release.mjs'), join(folder, name))
+  // The result must not depend on the day.
+  run(process.execPath, join(root, 'scripts/release.mjs'), '--accept-old-node', join(folder, name))
   return readFileSync(join(folder, name, 'SHA256SUMS'), 'utf8')
 }
 
