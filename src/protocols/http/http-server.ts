@@ -39,7 +39,7 @@ import {
 } from './errors/error-handler.ts'
 import { RouteTable } from './route-table.ts'
 import { addHealthRoutes } from './routes/health.ts'
-import { serializerOf } from './serializers.ts'
+import { serializerCompilerOf } from './serializers.ts'
 import { OrdinaryRequest } from './stream/upgrade.ts'
 import { VALIDATOR_OPTIONS } from './validator-options.ts'
 
@@ -224,11 +224,12 @@ const LAZY_COMPILERS: {
       return validate
     }
   },
-  buildSerializer() {
+  buildSerializer(...options) {
+    const compile = serializerCompilerOf(...options)
     return (route) => {
       let compiled: Serializer | undefined
       return (body: unknown) => {
-        compiled ??= serializerOf(route)
+        compiled ??= compile(route)
         return compiled(body)
       }
     }

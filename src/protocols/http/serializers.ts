@@ -4,7 +4,8 @@ import {
   SerializerSelector,
 } from '@fastify/fast-json-stringify-compiler'
 
-const compile = SerializerSelector()({})
+const buildCompiler = SerializerSelector()
+const compile = buildCompiler({})
 const serializers = new WeakMap<object, Serializer>()
 
 /** Compiles the schema of a response once, for all routes and servers of the process. */
@@ -16,4 +17,15 @@ export function serializerOf(route: Partial<RouteDefinition>): Serializer {
     serializers.set(schema, serializer)
   }
   return serializer
+}
+
+/**
+ * The compiler for the routes of one scope. A program can add shared schemas to a scope. The same
+ * `$ref` then means something else in each scope, so its serializers are not shared.
+ */
+export function serializerCompilerOf(
+  ...[sharedSchemas, options]: Parameters<typeof buildCompiler>
+): (route: RouteDefinition) => Serializer {
+  const hasSharedSchemas = Object.keys(Object(sharedSchemas)).length > 0
+  return hasSharedSchemas ? buildCompiler(sharedSchemas, options) : serializerOf
 }
