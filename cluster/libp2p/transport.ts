@@ -14,6 +14,7 @@ import {
   type PeerAddress,
   parsePeerAddress,
   parsePeerAddresses,
+  parsePeerListenAddress,
 } from './discovery/peer-address.ts'
 import { RedialLoop } from './discovery/redial-loop.ts'
 import { RefusalCheck } from './discovery/refusal-check.ts'
@@ -129,7 +130,7 @@ export interface Libp2pTransport extends Transport, Discovery {
 export async function createLibp2pTransport(
   options: Libp2pTransportOptions,
 ): Promise<Libp2pTransport> {
-  const listen = options.listen.map(parsePeerAddress)
+  const listen = options.listen.flatMap(parsePeerListenAddress)
   const announce = (options.announce ?? []).map(parsePeerAddress)
   const seeds = parseSeedAddresses(options.seeds)
   const { preSharedKey, acceptedKeys = [] } = options

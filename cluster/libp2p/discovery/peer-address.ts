@@ -50,8 +50,25 @@ export function formatPeerAddress({ kind, host, port, peer }: PeerAddress): stri
 }
 
 export function parsePeerAddress(text: string): PeerAddress {
+  return withExpectedFormat(text, parseHostOrMultiaddr)
+}
+
+/**
+ * Where a node listens for peers. `:4001` means all interfaces, which are two addresses: a socket of
+ * libp2p has one family. On a host without IPv6, libp2p listens only at the first.
+ */
+export function parsePeerListenAddress(text: string): readonly [PeerAddress, ...PeerAddress[]] {
+  if (!/^:\d+$/.test(text)) return [parsePeerAddress(text)]
+  const port = withExpectedFormat(text, () => parsePort(text.slice(1)))
+  return [
+    { kind: 'ip4', host: '0.0.0.0', port, peer: undefined },
+    { kind: 'ip6', host: '::', port, peer: undefined },
+  ]
+}
+
+function withExpectedFormat<Value>(text: string, parse: (text: string) => Value): Value {
   try {
-    return parseHostOrMultiaddr(text)
+    return parse(text)
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error)
     throw new Error(`peer address "${text}": ${problem}; ${EXPECTED}`, { cause: error })
@@ -97,6 +114,7 @@ function parseHostAndPort(text: string): PeerAddress {
     if (!isIPv6(ip)) throw new Error(`"${ip}" is no IP address`)
     return { kind: 'ip6', host: ip, port, peer: undefined }
   }
+  if (host === '') throw new Error('it has no host')
   if (!isHostName(host)) throw new Error(`"${host}" is no host name`)
   return { kind: 'dns', host: normalizeName(host), port, peer: undefined }
 }

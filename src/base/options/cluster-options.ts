@@ -15,7 +15,7 @@ export interface ClusterOptions {
    * File with the identity of this node. Without it, the node gets a new identity at each start.
    */
   readonly identityFile?: string
-  /** Addresses on which peers are accepted. Default `127.0.0.1:0`. */
+  /** Addresses on which peers are accepted. `:4001` means all interfaces. Default `127.0.0.1:0`. */
   readonly listen?: readonly string[]
   /** Addresses that peers use instead of the listen addresses. */
   readonly advertise?: readonly string[]

@@ -1,4 +1,7 @@
-import { isLoopback, parsePeerAddress } from '../../../cluster/libp2p/discovery/peer-address.ts'
+import {
+  isLoopback,
+  parsePeerListenAddress,
+} from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
 import { flagName, NONE, plainValue, variableName } from '../../base/options/option-text.ts'
@@ -98,7 +101,11 @@ function findConflicts(options: ServerOptions): PrintableError[] {
     const fix = `pass ${flagName('rules')} <file> or set ${variableName('rules')}`
     addProblem('rules', 'rules_missing', `no rules: ${fix}`)
   }
-  if (peerListen !== null && secretFile === null && !isLoopback(parsePeerAddress(peerListen))) {
+  if (
+    peerListen !== null &&
+    secretFile === null &&
+    !parsePeerListenAddress(peerListen).every(isLoopback)
+  ) {
     addProblem(
       'peerListen',
       'secret_missing',

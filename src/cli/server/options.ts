@@ -3,6 +3,7 @@ import { ENTRIES_WAIT_MS } from '../../../cluster/entries/resource-limits.ts'
 import {
   normalizePeerAddress,
   parsePeerId,
+  parsePeerListenAddress,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
 import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
@@ -156,7 +157,7 @@ export const OPTIONS = defineOptions({
     defaultText: '0',
   },
   peerListen: {
-    parse: noneOr(validatedBy(normalizePeerAddress)),
+    parse: noneOr(validatedBy(parsePeerListenAddress)),
     placeholder: 'address',
     summary: 'address for other nodes; "none" runs a single node without a cluster',
     defaultText: '127.0.0.1:4001',

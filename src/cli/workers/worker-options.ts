@@ -2,6 +2,7 @@ import { join, parse } from 'node:path'
 import {
   formatPeerAddress,
   parsePeerAddress,
+  parsePeerListenAddress,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
 import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
@@ -101,7 +102,7 @@ export function localSeed(
   { peerListen, advertise }: ServerOptions,
   announcedAddresses: readonly string[],
 ): string | undefined {
-  const listening = peerListen === null ? undefined : parsePeerAddress(peerListen)
+  const [listening] = peerListen === null ? [] : parsePeerListenAddress(peerListen)
   if (listening === undefined || listening.port === 0 || advertise.length === 0)
     return announcedAddresses[0]
   const loopback = listening.kind === 'ip6' ? '::1' : '127.0.0.1'
@@ -120,6 +121,7 @@ function offsetListenAddress(address: string, index: number): string {
 /** A peer id in an address belongs to the first worker, so it is removed for the others. */
 function offsetPeerAddress(address: string, index: number): string {
   if (index === 0) return address
+  if (address.startsWith(':')) return offsetListenAddress(address, index)
   const parsed = parsePeerAddress(address)
   return formatPeerAddress({ ...parsed, port: offsetPort(parsed.port, index), peer: undefined })
 }
@@ -148,7 +150,7 @@ interface PortBinding {
 
 /** The TCP ports that each worker has for itself. */
 function workerPorts({ admin, rlsMetrics, advertise, peerListen }: ServerOptions): PortBinding[] {
-  const peers = peerListen === null ? [] : [parsePeerAddress(peerListen)]
+  const peers = peerListen === null ? [] : parsePeerListenAddress(peerListen).slice(0, 1)
   return [
     ...listenPort('admin', admin),
     ...(rlsMetrics === null ? [] : listenPort('rlsMetrics', rlsMetrics)),

@@ -293,17 +293,19 @@ describe('an error in the options has a place and a message', () => {
 })
 
 describe('a peer address', () => {
-  it.each(['0.0.0.0:4001', '10.0.0.5:4001', '[::]:4001', '/ip4/0.0.0.0/tcp/4001', 'weir-1:4001'])(
-    'that other machines can reach needs a shared key: %s',
-    (peerListen) => {
-      expect(problemOf({ flags: { peerListen } })).toContain(
-        'without a shared key anyone could join',
-      )
-      expect(optionsOf({ flags: { peerListen, secretFile: 'secret.key' } }).peerListen).toBe(
-        peerListen,
-      )
-    },
-  )
+  it.each([
+    ':4001',
+    '0.0.0.0:4001',
+    '10.0.0.5:4001',
+    '[::]:4001',
+    '/ip4/0.0.0.0/tcp/4001',
+    'weir-1:4001',
+  ])('that other machines can reach needs a shared key: %s', (peerListen) => {
+    expect(problemOf({ flags: { peerListen } })).toContain('without a shared key anyone could join')
+    expect(optionsOf({ flags: { peerListen, secretFile: 'secret.key' } }).peerListen).toBe(
+      peerListen,
+    )
+  })
 
   it.each([
     '127.0.0.1:0',

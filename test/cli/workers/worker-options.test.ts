@@ -52,6 +52,9 @@ describe('workers', () => {
       '/ip4/127.0.0.1/tcp/4002',
       '/ip4/127.0.0.1/tcp/4003',
     ])
+    const everywhere = { peerListen: ':4001', secretFile: 'secret.key' }
+    expect(workerValues('peerListen', everywhere)).toEqual([':4001', ':4002', ':4003'])
+    expect(problemOf({ ...everywhere, listen: '[::1]:4002' })).toContain('needs port 4002')
     const advertise = 'weir-1.example:65533,/dns4/b/tcp/1'
     expect(workerValues('advertise', { advertise })[2]).toEqual([
       '/dns/weir-1.example/tcp/65535',
@@ -124,6 +127,7 @@ describe('the address of a worker for the others of its host', () => {
     expect(seedOf({ advertise, secretFile, peerListen: '0.0.0.0:4001' })).toBe(
       '/ip4/127.0.0.1/tcp/4001',
     )
+    expect(seedOf({ advertise, secretFile, peerListen: ':4001' })).toBe('/ip4/127.0.0.1/tcp/4001')
     expect(seedOf({ advertise, secretFile, peerListen: '[::]:4001' })).toBe('/ip6/::1/tcp/4001')
     expect(seedOf({ advertise, secretFile, peerListen: '10.1.1.1:4001' })).toBe(
       '/ip4/10.1.1.1/tcp/4001',

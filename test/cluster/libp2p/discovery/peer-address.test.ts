@@ -35,7 +35,7 @@ describe('a peer address', () => {
     ['[weir-2]:4001', '"weir-2" is no IP address'],
     ['weir-2:70000', 'port 70000 is above 65535'],
     ['10.0.0.300:4001', '"10.0.0.300" is no host name'],
-    [':4001', '"" is no host name'],
+    [':4001', 'it has no host'],
     ['we ir:4001', '"we ir" is no host name'],
     ['/ip4/10.0.0.7', 'only TCP'],
     ['/ip4/10.0.0.7/udp/4001', 'only TCP'],
