@@ -39,7 +39,7 @@ export async function loadTextOrFile(rules: string, listener: WarningListener): 
 
 export function isText(rules: string): boolean {
   // A folder can have a line break in its name.
-  return rules.includes('\n') && !existsSync(rules)
+  return /[\r\n]/.test(rules) && !existsSync(rules)
 }
 
 /** The name of the source in the errors and warnings of `readRules`. */
@@ -94,10 +94,13 @@ function validateDocument(
           ...findWarnings(definition, listener.nowMs),
         ]
       : []
-  const problems = [...errors, ...warnings].map((error) => locateError(document, error))
-  problems.sort((a, b) => a.line - b.line || a.column - b.column)
+  const found = [...errors, ...warnings].map((one) => [locateError(document, one), one] as const)
+  found.sort(([a], [b]) => a.line - b.line || a.column - b.column)
+  const problems = found.map(([problem]) => problem)
   if (definition === undefined) throw new RulesError(source, problems)
-  for (const warning of problems) listener?.onWarning(toPrintableError(source, warning))
+  for (const [warning, { isAdvice }] of found) {
+    listener?.onWarning({ ...toPrintableError(source, warning), ...(isAdvice && { isAdvice }) })
+  }
   for (const suggestion of listener?.onSuggestion ? findSuggestions(definition, shape) : []) {
     listener?.onSuggestion?.(toPrintableError(source, locateError(document, suggestion)))
   }

@@ -138,7 +138,10 @@ function warnAboutDrain(
   return []
 }
 
-/** Judges each tier. An override is an exception, so a small burst of it gets no warning. */
+/**
+ * Judges each tier. An override is an exception, so a small burst of it gets no warning. If the overshoot
+ * suits the largest burst, it may be meant for those keys, and the warnings are only advice.
+ */
 function warnAboutOvershoot(
   path: Path,
   rule: RuleDefinition,
@@ -156,9 +159,13 @@ function warnAboutOvershoot(
     return warning('overshoot_unused', message)
   }
   const written = `overshoot ${renderOvershoot(overshoot)}`
+  const tokensOf = (burst: number) =>
+    'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
+  const largest = largestBurst(sets)
+  const isAdvice = tokensOf(largest) >= 1 && tokensOf(largest) <= largest
   return usualBursts(rule, definition, sets)
     .flatMap(({ burst, ofTier }) => {
-      const tokens = 'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
+      const tokens = tokensOf(burst)
       if (tokens > burst) {
         const lowered = renderOvershoot({ ...overshoot, tokens: burst })
         const message = `${written} is above the smallest burst${ofTier}, so only ${lowered} applies: lower it, or raise the burst`
@@ -171,6 +178,7 @@ function warnAboutOvershoot(
       return warning('overshoot_unused', message)
     })
     .filter((one, index, all) => all.findIndex(({ message }) => message === one.message) === index)
+    .map((one) => ({ ...one, isAdvice }))
 }
 
 /** The smallest burst of the rule, or of each tier. If only overrides have limits, that of the largest. */
@@ -187,7 +195,12 @@ function usualBursts(
     return [{ burst: smallestBurst(limits), ofTier: name && ` of tier ${quote(name)}` }]
   })
   if (bursts.length > 0 || sets.length === 0) return bursts
-  return [{ burst: sets.reduce((most, one) => Math.max(most, smallestBurst(one)), 0), ofTier: '' }]
+  return [{ burst: largestBurst(sets), ofTier: '' }]
+}
+
+/** The most tokens that any key can take at once. */
+function largestBurst(sets: readonly (readonly LimitPolicy[])[]): number {
+  return sets.reduce((most, one) => Math.max(most, smallestBurst(one)), 0)
 }
 
 /** The limits that keys of a rule can have by the file. */
