@@ -15,3 +15,8 @@ export function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be'
 export function decodeWindows1252(bytes: Uint8Array): string {
   return new TextDecoder('windows-1252').decode(bytes, { stream: true })
 }
+
+/** Ends each line with LF that ends with CR alone, as on old Macs. All characters keep their offsets. */
+export function withLineFeeds(text: string): string {
+  return text.replace(/\r(?!\n)/g, '\n')
+}

@@ -20,6 +20,7 @@ import type { DiagnosticCode } from './diagnostic-code.ts'
 import { parseLargeJson } from './large-json.ts'
 import { parseLargeYaml } from './large-yaml.ts'
 import { readInParts } from './long-lists.ts'
+import { withLineFeeds } from './text-encoding.ts'
 import type { TextPosition, YamlDocument } from './yaml-value.ts'
 
 export type { TextPosition, YamlDocument } from './yaml-value.ts'
@@ -48,9 +49,10 @@ export function locateError(document: YamlDocument, error: UnlocatedError): Prob
  */
 export type YamlOrigin = 'own' | 'foreign'
 
-export function parseYaml(text: string, origin: YamlOrigin = 'own'): YamlDocument {
-  const bytes = Buffer.byteLength(text)
+export function parseYaml(written: string, origin: YamlOrigin = 'own'): YamlDocument {
+  const bytes = Buffer.byteLength(written)
   if (bytes > YAML_BYTES_MAX) return tooLargeDocument(bytes)
+  const text = withLineFeeds(written)
   const isForeign = origin === 'foreign'
   const refersToOtherParts = isForeign && REFERENCE.test(text)
   if (bytes < LARGE_BYTES_MIN || refersToOtherParts) return parseAnyYaml(text, isForeign)
@@ -211,7 +213,6 @@ const SYNTAX_CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^```/m, 'a code fence of Markdown: remove this line'],
   [/^ *\t+ *[^\s#]/m, 'a tab in the indentation: use spaces'],
   [/[\u00a0\u2000-\u200b\u202f\u3000]/, 'a special space from a web page: write an ordinary one'],
-  [/\r(?!\n)/, 'a line end of old Macs: save the file with the line ends of Linux or Windows'],
 ]
 
 function findSyntaxCauses(text: string, problemAt: CreateErrorAt): Problem[] {

@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { TextDecoder } from 'node:util'
 import { quote } from './diagnostic.ts'
-import { decodeWindows1252, encodingOf } from './text-encoding.ts'
+import { decodeWindows1252, encodingOf, withLineFeeds } from './text-encoding.ts'
 import {
   invalidDocument,
   parseYaml,
@@ -45,7 +45,7 @@ function decodeDocument(bytes: Buffer, origin?: YamlOrigin): YamlDocument {
 
 /** Names the first line that is not in UTF-8: it may be the only one, inserted by another editor. */
 function legacyDocument(bytes: Buffer): YamlDocument {
-  const lines = bytes.toString('latin1').split('\n')
+  const lines = withLineFeeds(bytes.toString('latin1')).split('\n')
   const index = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')))
   const text = decodeWindows1252(Buffer.from(lines[index] ?? '', 'latin1')).trim()
   const message = `not in UTF-8: ${quote(text)}: save the file as UTF-8`

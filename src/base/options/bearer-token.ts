@@ -31,7 +31,7 @@ export interface Token {
  */
 export function parseTokens(text: string, where: string): readonly Token[] {
   const lines = text
-    .split('\n')
+    .split(/[\r\n]/)
     .map((line) => line.trim())
     .filter((line) => line !== '')
   const tokens = lines.map(parseLine)

@@ -6,7 +6,7 @@ const SECOND = 'b'.repeat(32)
 
 describe('a file of tokens', () => {
   test('can have names, and tokens that only allow to read', () => {
-    const text = `${FIRST}\r\n\n ${SECOND}  billing \n${FIRST}1 read-only\n${FIRST}2\tgrafana read-only`
+    const text = `${FIRST}\r\n\n ${SECOND}  billing \r${FIRST}1 read-only\n${FIRST}2\tgrafana read-only`
     expect(parseTokens(text, 'file')).toEqual([
       { secret: FIRST, name: '', isReadOnly: false },
       { secret: SECOND, name: 'billing', isReadOnly: false },

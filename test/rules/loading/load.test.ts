@@ -72,7 +72,6 @@ describe('a rules file', () => {
     ['```yaml\nversion: 1\n```\n', 'f:1:1 a code fence'],
     ['version: 1\nrules:\n  - name: a\n\tlimits: x\n', 'f:4:1 a tab in the indentation'],
     ['version:\u00a01\nrules: []\n', 'f:1:9 a special space'],
-    ['version: 1\rrules: []\r', 'f:1:11 a line end of old Macs'],
   ])('has an error with the cause: %j', (text, message) => {
     expect(() => parseRules(text, 'f')).toThrow(message)
   })

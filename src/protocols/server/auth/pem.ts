@@ -49,7 +49,7 @@ function findProblem(
     return isBinary ? `${problem}; convert it with "openssl x509" or "openssl pkey"` : problem
   }
   if (/-----\\n/.test(text)) return 'has "\\n" as text; write line breaks instead'
-  if (/^[^\S\n]+-----[BE]/m.test(text)) return 'has indented lines; remove the spaces before them'
+  if (/^[^\S\r\n]+-----[BE]/m.test(text)) return 'has indented lines; remove the spaces before them'
   const rest = text.replace(sectionPattern(''), '')
   if (sections.length === 0 || /-----[BE]|-----.*CERTIFICATE|CERTIFICATE-----/.test(rest)) {
     return 'has a section without its first or last line; copy the complete file'

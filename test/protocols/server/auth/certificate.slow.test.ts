@@ -53,6 +53,7 @@ describe.skipIf(!hasOpenssl)('the authorities of clients', () => {
     ['in UTF-16', (one, two) => Buffer.from(`\uFEFF${one}${two}`, 'utf16le')],
     ['with the line breaks of Windows', (one, two) => (one + two).replaceAll('\n', '\r\n')],
     ['with empty lines', (one, two) => (one + two).replaceAll('\n', '\n\n')],
+    ['with line ends of old Macs', (one, two) => `${one}\n${two}`.replaceAll('\n', '\r')],
     ['in one line', (one, two) => (one + two).replace(/\n/g, ' ')],
     ['with comments', (one, two) => `# first\n${one}\nsubject=second\n${two}`],
   ]
