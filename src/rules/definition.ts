@@ -35,6 +35,16 @@ export const BLOCKED = 'blocked'
 
 export type LimitSet = readonly LimitPolicy[] | typeof UNLIMITED | typeof BLOCKED
 
+/**
+ * The limits of a plan whose only 0 is a calendar limit, such as `0/month`. The plan is `BLOCKED`,
+ * except for keys whose grants raise that limit. A 0 in the limits of a single key is always a block.
+ */
+export type ZeroQuota = readonly LimitPolicy[]
+
+export function isZero({ rate, burst }: LimitPolicy): boolean {
+  return rate.count === 0 || burst === 0
+}
+
 /** How a rule with tiers chooses the tier of a request. */
 export interface TierChoice {
   readonly template: KeyTemplate
@@ -98,11 +108,13 @@ export interface RuleDefinition {
   readonly billingDay?: KeyTemplate
   /** Limits, or the choice of a tier. */
   readonly limits: LimitSet | TierChoice
+  readonly zeroQuota?: ZeroQuota
 }
 
 export interface TierDefinition {
   readonly name: string
   readonly limits: LimitSet
+  readonly zeroQuota?: ZeroQuota
 }
 
 /**
@@ -179,6 +191,8 @@ export interface Counting {
   readonly limits?: readonly LimitPolicy[] | undefined
   /** Every check of the key is denied. */
   readonly isBlocked?: true | undefined
+  /** How a blocked key is counted if it has a grant. */
+  readonly zeroQuota?: { readonly counter: string; readonly limits: ZeroQuota } | undefined
 }
 
 /** What happens to a key after a denial, for one counter. */

@@ -96,6 +96,7 @@ function describeRule(rule: RuleDefinition): Description {
     limits: isTiered(limits)
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
       : renderLimits(limits),
+    'limits without grants': rule.zeroQuota && renderLimits(rule.zeroQuota),
     'use in tiers': countsTiersTogether(rule) ? 'counted together' : undefined,
     'billing day': rule.billingDay?.text,
     mode: rule.mode,
@@ -134,8 +135,11 @@ function describeAdapt(adapt: NonNullable<RuleDefinition['adapt']>): string {
   ].join(', ')
 }
 
-function describeLimits({ limits }: TierDefinition): Description {
-  return definedFields({ limits: renderLimits(limits) })
+function describeLimits({ limits, zeroQuota }: TierDefinition): Description {
+  return definedFields({
+    limits: renderLimits(limits),
+    'limits without grants': zeroQuota && renderLimits(zeroQuota),
+  })
 }
 
 /** Returns one object for equal overrides, because a file can have thousands. */

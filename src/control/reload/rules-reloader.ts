@@ -161,7 +161,8 @@ export class RulesReloader {
       await setImmediate()
       const { definition, version } = fileLimits.file
       const changes = differences(definition, book.definition)
-      const isChanged = book.version !== version
+      // `0/s` and `0/month` have the same version.
+      const isChanged = book.version !== version || changes.length > 0
       const limits = book.definition.descriptorLimits
       if (changes.length === 0 && definition.descriptorLimits?.version !== limits?.version)
         changes.push('descriptors have other names or replace other limits')

@@ -51,6 +51,8 @@ function propertiesJson(
 ): string {
   let json = ''
   for (const name of Object.keys(value).sort()) {
+    // Nodes of all releases give a file the same version, and earlier ones know only that it blocks.
+    if (name === 'zeroQuota') continue
     const text = canonicalJson(value[name], known)
     if (text !== undefined) json += `${json === '' ? '' : ','}${JSON.stringify(name)}:${text}`
   }

@@ -3,6 +3,7 @@ import {
   BLOCKED,
   type Counting,
   isTiered,
+  isZero,
   type LimitSet,
   type OverrideDefinition,
   type RuleDefinition,
@@ -11,7 +12,13 @@ import { addressOfNetwork } from '../matching/ip-address.ts'
 import { expandText } from '../matching/key-template.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
 import { type ConfirmGrants, limitsWithGrants } from './key-grants.ts'
-import { type CountedRule, individualCounting, NO_TIER } from './rule-counters.ts'
+import {
+  type CountedRule,
+  individualCounting,
+  NO_TIER,
+  withOneToken,
+  zeroQuotaCounting,
+} from './rule-counters.ts'
 import { isInForce, type KeyGroup } from './run-time-limits.ts'
 
 /** A rule that applies to a request. */
@@ -55,7 +62,7 @@ const NOTHING_KNOWN: KnownLimits = {}
  * 4. the request (`ofRequest`)
  * 5. the tier, or the rule. During a rollout, some keys have the new limits already.
  *
- * Grants raise the limits of any source.
+ * Grants raise the limits of any source. They lift no block, but they raise a `ZeroQuota`.
  */
 export function findLimits(
   entry: CountedRule,
@@ -74,12 +81,32 @@ export function findLimits(
   }
   if (entry.grants !== undefined && (!known.includesGrants || matched.override !== undefined))
     addGrants(entry, matched, nowMs)
-  return matched
+  return known.skipsBlocks && hasHadGrants(entry, matched) ? countZeroQuota(matched) : matched
+}
+
+/** Gives a key that a quota of 0 blocks the counter of its grants, to read its usage and period. */
+export function countZeroQuota(matched: Matched): Matched {
+  const { zeroQuota, isBlocked } = matched
+  if (zeroQuota === undefined || !isBlocked) return matched
+  const { counter, limits } = zeroQuota
+  return { ...matched, counter, limits: withOneToken(limits), isBlocked: undefined }
+}
+
+/** Whether the key can have usage under a quota of 0. */
+function hasHadGrants({ grants }: CountedRule, { key, zeroQuota }: Matched): boolean {
+  return zeroQuota !== undefined && grants !== undefined && grants.list(key).length > 0
 }
 
 function addGrants({ grants, counters }: CountedRule, matched: Matched, nowMs: number): void {
-  const { key, counter, billingDay, limits: ownLimits } = matched
+  const { key, counter, billingDay, limits: ownLimits, zeroQuota } = matched
   const tokens = grants?.find(key, nowMs)
+  if (tokens !== undefined && zeroQuota !== undefined) {
+    // No billing day, so no grant needs a confirmation: if that failed, the check would have a limit of 0.
+    const plan = { ...zeroQuota, ownLimits: undefined, billingDay: undefined }
+    const raised = limitsWithGrants(plan, tokens, nowMs)
+    if (raised !== undefined && 'limits' in raised && !raised.limits.some(isZero))
+      Object.assign(matched, raised, { counter: zeroQuota.counter, isBlocked: undefined })
+  }
   if (tokens === undefined || counter === undefined) return
   const limits = ownLimits ?? counters.get(counter)?.limits
   Object.assign(
@@ -110,10 +137,15 @@ function limitsOfKey(
   if (match !== undefined && !(skipsBlocks && match.counting.isBlocked))
     return createMatched(rule, key, match.counting, match.override)
   if (ofRequest !== undefined) {
-    return createMatched(rule, key, individualCounting(rule, ofRequest))
+    const counting =
+      typeof ofRequest === 'object' && ofRequest.some(isZero)
+        ? zeroQuotaCounting(rule, ofRequest, rule.name)
+        : individualCounting(rule, ofRequest)
+    return createMatched(rule, key, counting)
   }
   const ofTier = limitsOfTier(entry, key, facts, tier)
   if (!(skipsBlocks && ofTier.isBlocked && isTiered(rule.limits))) return ofTier
+  if (hasHadGrants(entry, ofTier)) return ofTier
   return limitsOfTier(entry, key, facts, rule.limits.fallback)
 }
 
@@ -173,9 +205,9 @@ export function givenTier(rule: RuleDefinition, facts: RequestFacts): string | u
 function createMatched(
   rule: RuleDefinition,
   key: string,
-  { counter, limits, isBlocked }: Counting,
+  { counter, limits, isBlocked, zeroQuota }: Counting,
   override?: OverrideDefinition,
   tier?: string,
 ): Matched {
-  return { rule, key, counter, limits, isBlocked, override, tier }
+  return { rule, key, counter, limits, isBlocked, zeroQuota, override, tier }
 }

@@ -1,7 +1,7 @@
 import { toPrintableError } from '../../base/documents/diagnostic.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { LimitSet, RuleDefinition } from '../definition.ts'
-import { compileLimits } from '../loading/compile.ts'
+import { compileLimits, compileZeroQuota } from '../loading/compile.ts'
 import type { LimitsShape } from '../validation/schema.ts'
 import { validateLimits } from '../validation/validate.ts'
 
@@ -18,7 +18,7 @@ export class RequestLimits {
   /** By the frozen value that a program sends with many checks. It is not even converted to text. */
   readonly #keptByValue = new WeakMap<object, LimitSet>()
 
-  /** `rules`: one of them must accept limits. */
+  /** `rules`: one of them must accept limits. The result can be a `ZeroQuota`. */
   read(rules: readonly RuleDefinition[], value: unknown): LimitSet | Rejection {
     const limitsFromRequest = rules.find((rule) => rule.limitsFromRequest)?.limitsFromRequest
     if (limitsFromRequest === undefined) {
@@ -50,7 +50,8 @@ export class RequestLimits {
       })
       return { type: 'rejected', code: 'invalid_limits', detail: shown.join('; ') }
     }
-    const limits = compileLimits(value as LimitsShape, algorithm)
+    const shape = value as LimitsShape
+    const limits = compileZeroQuota(shape, algorithm).zeroQuota ?? compileLimits(shape, algorithm)
     this.#keep(text, limits)
     return limits
   }

@@ -10,11 +10,14 @@ import {
   countsTiersTogether,
   hasDenyActions,
   isTiered,
+  isZero,
   type LimitSet,
   type OverrideDefinition,
   overshootOf,
   type RuleDefinition,
   type RulesDefinition,
+  type TierDefinition,
+  type ZeroQuota,
 } from '../definition.ts'
 import { withBillingDays } from '../values/billing-calendar.ts'
 import {
@@ -86,13 +89,13 @@ export function createRuleEntries(
   return rules.map((rule) => {
     const add = (name: string, limits: LimitSet) => addCoreRule(coreRules, rule, name, limits)
     const countings = isTiered(rule.limits)
-      ? tiers.map(({ name, limits }) => {
-          const counting = countsTiersTogether(rule)
-            ? individualCounting(rule, limits)
-            : add(tierCounterName(rule.name, name), limits)
-          return [name, counting] as const
-        })
-      : [[NO_TIER, add(rule.name, rule.limits)] as const]
+      ? tiers.map((tier) => [tier.name, addPlan(coreRules, rule, tier)] as const)
+      : [
+          [
+            NO_TIER,
+            addPlan(coreRules, rule, { ...rule, name: NO_TIER, limits: rule.limits }),
+          ] as const,
+        ]
     const individual = sharedCountings(rule)
     const entries = (overridesOf.get(rule.name) ?? []).map((override): OverrideEntry => {
       const { key, limits, expiresMs } = override
@@ -106,8 +109,10 @@ export function createRuleEntries(
       return { override, counting, expiresMs }
     })
     const runTimeKeys = rule.local ? undefined : runTimeLimits?.keysOf(rule.name)
-    const acceptsLimits = [rule.limitsFromRequest, runTimeKeys].some(isDefined)
     const ofTiers = countings.map(([, one]) => one)
+    const acceptsLimits =
+      [rule.limitsFromRequest, runTimeKeys].some(isDefined) ||
+      ofTiers.some(({ zeroQuota }) => zeroQuota?.counter === rule.name)
     const all = [...ofTiers, ...entries.map(({ counting }) => counting)]
     addIndividualLimits(coreRules, rule, all, tiers, acceptsLimits)
     addTierLimits(coreRules, rule, ofTiers)
@@ -129,6 +134,38 @@ export function createRuleEntries(
       canaries,
     }
   })
+}
+
+/** Adds the counter of a tier, or of a rule without tiers. Tiers that count together have none. */
+function addPlan(
+  coreRules: CoreRules,
+  rule: RuleDefinition,
+  { name, limits, zeroQuota }: TierDefinition,
+): Counting {
+  const counter = counterOfTier(rule, name)
+  const add = (counted: LimitSet) =>
+    countsTiersTogether(rule)
+      ? individualCounting(rule, counted)
+      : addCoreRule(coreRules, rule, counter, counted)
+  if (zeroQuota === undefined || !acceptsGrants(rule)) return add(limits)
+  add(withOneToken(zeroQuota))
+  return zeroQuotaCounting(rule, zeroQuota, counter)
+}
+
+export function zeroQuotaCounting(
+  rule: RuleDefinition,
+  limits: ZeroQuota,
+  counter: string,
+): Counting {
+  if (rule.mode === 'off') return {}
+  return { isBlocked: true, zeroQuota: { counter, limits: countedLimits(rule, limits) } }
+}
+
+/** A counter cannot have a limit of 0. These limits never admit a check: each brings its granted ones. */
+export function withOneToken(limits: ZeroQuota): readonly LimitPolicy[] {
+  return limits.map((limit) =>
+    isZero(limit) ? { ...limit, rate: { ...limit.rate, count: 1 }, burst: 1 } : limit,
+  )
 }
 
 /** In local mode, all keys of a counter have the same limits. Per region, a grant would be multiplied. */

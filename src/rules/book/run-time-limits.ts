@@ -72,6 +72,8 @@ export interface KeyLimit {
 export interface KeyGrants {
   /** `key`: as a request has it. Returns undefined for most keys. */
   find(key: string, nowMs: number): GrantedTokens | undefined
+  /** All grants of the key, also those that have ended. */
+  list(key: string): readonly TimedGrant[]
 }
 
 /** The sum of the grants of a key. */

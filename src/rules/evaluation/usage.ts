@@ -71,8 +71,9 @@ export interface KeyUsage {
 }
 
 export function toUsage(states: readonly LimitState[], matched: Matched): LimitUsage[] {
-  return states.map(({ policy, used, renewsMs, previous }, index) => {
+  return states.map(({ policy: counted, used, renewsMs, previous }, index) => {
     const granted = matched.granted?.[index] ?? 0
+    const policy = (matched.granted ? undefined : matched.zeroQuota?.limits[index]) ?? counted
     const usage: LimitUsage = {
       rule: matched.rule.name,
       rate: renderRateOf(withMoreTokens(policy, -granted)),

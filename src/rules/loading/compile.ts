@@ -4,14 +4,16 @@ import type {
   OnPartition,
   PartitionWeights,
 } from '../../core/limiter/policy.ts'
-import type {
-  AdaptDefinition,
-  HeaderFamily,
-  LimitSet,
-  Mode,
-  OverrideDefinition,
-  RuleDefinition,
-  RulesDefinition,
+import {
+  type AdaptDefinition,
+  type HeaderFamily,
+  isZero,
+  type LimitSet,
+  type Mode,
+  type OverrideDefinition,
+  type RuleDefinition,
+  type RulesDefinition,
+  type ZeroQuota,
 } from '../definition.ts'
 import { type KeyTemplate, parseKeyTemplate, type TemplatePart } from '../matching/key-template.ts'
 import {
@@ -50,6 +52,7 @@ export function createCompiler(shape: Omit<RulesShape, 'overrides'>): RulesCompi
       tiers: Object.entries(shape.tiers ?? {}).map(([name, tier]) => ({
         name,
         limits: compile(tier.limits),
+        ...compileZeroQuota(tier.limits, defaults.algorithm),
       })),
     },
     compileOverride({ rule, key, limits, expires, reason, billing_day: billingDay }) {
@@ -121,7 +124,7 @@ function compileRule(
     ...(rule.billing_day !== undefined && { billingDay: compileTemplate(rule.billing_day) }),
     ...(rule.regions === 'lease' && { regions: rule.regions }),
     ...(rule.tier === undefined
-      ? compileOwnLimits(required(rule.limits), compile)
+      ? compileOwnLimits(required(rule.limits), compile, defaults.algorithm)
       : {
           limits: {
             template: compileTemplate(rule.tier),
@@ -145,14 +148,16 @@ function inheritedPolicy(rule: RuleShape, policy?: OnPartition): OnPartition | u
 function compileOwnLimits(
   limits: NonNullable<RuleShape['limits']>,
   compile: LimitsCompiler,
-): Pick<RuleDefinition, 'limits' | 'regions' | 'regionLimits'> {
+  fallback: string,
+): Pick<RuleDefinition, 'limits' | 'regions' | 'regionLimits' | 'zeroQuota'> {
   const { everywhere, perRegion } = byReach(limits)
-  if (perRegion.length === 0) return { limits: compile(limits) }
+  const zeroQuota = compileZeroQuota(everywhere, fallback)
+  if (perRegion.length === 0) return { limits: compile(limits), ...zeroQuota }
   if (everywhere.length === 0) return { limits: compile(perRegion), regions: 'each' }
   const regionLimits = compile(perRegion)
   return regionLimits === 'blocked'
     ? { limits: regionLimits }
-    : { limits: compile(everywhere), regionLimits }
+    : { limits: compile(everywhere), regionLimits, ...zeroQuota }
 }
 
 /** Sorts the limits of a rule into those for all regions together and those for each. */
@@ -192,8 +197,16 @@ function compilePattern(
 export function compileLimits(limits: LimitsShape, fallback: string): LimitSet {
   if (typeof limits === 'string') return 'unlimited'
   const policies = limits.map((limit) => compileLimit(limit, fallback))
-  const isBlocked = policies.some(({ rate, burst }) => rate.count === 0 || burst === 0)
-  return isBlocked ? 'blocked' : policies
+  return policies.some(isZero) ? 'blocked' : policies
+}
+
+/** Empty for all other limits. */
+export function compileZeroQuota(limits: LimitsShape, fallback: string): { zeroQuota?: ZeroQuota } {
+  if (typeof limits === 'string') return {}
+  const policies = limits.map((limit) => compileLimit(limit, fallback))
+  const [zero, other] = policies.filter(isZero)
+  const isQuota = zero?.algorithm?.type === 'calendar-window' && other === undefined
+  return isQuota ? { zeroQuota: policies } : {}
 }
 
 type LimitShape = Exclude<LimitsShape, string>[number]

@@ -6,10 +6,11 @@ import { suggestion } from '../../../base/documents/suggestion.ts'
 import type { Rejection } from '../../../core/limiter/check.ts'
 import { validateAdjustment } from '../../../core/limiter/check-validation.ts'
 import type { Calendar, LimitPolicy } from '../../../core/limiter/policy.ts'
-import type { Matched } from '../../../rules/book/find-limits.ts'
+import { countZeroQuota, type Matched } from '../../../rules/book/find-limits.ts'
 import { calendarUnitOf, canCount, withMoreTokens } from '../../../rules/book/raised-limits.ts'
 import { findUnknownRule, type RuleBook } from '../../../rules/book/rule-book.ts'
 import { acceptsGrants } from '../../../rules/book/rule-counters.ts'
+import { isZero } from '../../../rules/definition.ts'
 import { DAY_MS } from '../../../rules/values/calendar-unit.ts'
 import { accountOf } from '../../../runtime/checks/accounts.ts'
 import type { Driver } from '../../../runtime/driver.ts'
@@ -146,7 +147,9 @@ function findPlans(
   const descriptor = (name: string) =>
     Object.hasOwn(descriptors, name) ? descriptors[name] : undefined
   const inTier = (name: string | undefined) =>
-    book.named(rule, key, descriptor, driver.timeMs(), limits, { tier: name }) as Matched
+    countZeroQuota(
+      book.named(rule, key, descriptor, driver.timeMs(), limits, { tier: name }) as Matched,
+    )
   const matched = inTier(tier)
   const isKnown = tier !== undefined || matched.tier === undefined
   const tiers = isKnown ? [] : book.possibleTiers(rule, descriptor)
@@ -157,8 +160,11 @@ function quotasOf(book: RuleBook, matched: Matched): Quota[] {
   const { counter } = matched
   if (counter === undefined) return []
   const limits = matched.limits ?? book.coreRules.find(({ name }) => name === counter)?.limits ?? []
+  const zeroAt = matched.zeroQuota?.limits.findIndex(isZero) ?? -1
   return limits.flatMap((limit, index) => {
     if (limit.algorithm?.type !== 'calendar-window') return []
+    // Beside a quota of 0, more tokens of another one let nothing pass.
+    if (matched.granted === undefined && zeroAt >= 0 && index !== zeroAt) return []
     const { calendar } = limit.algorithm
     return { matched, counter, limits, index, calendar, per: calendarUnitOf(limit) as string }
   })

@@ -2,6 +2,7 @@ import {
   isTiered,
   type OverrideDefinition,
   type RuleDefinition,
+  type TierDefinition,
 } from '../../../rules/definition.ts'
 import { writtenLimits } from '../../../rules/render-limit.ts'
 import { type LimitEntry, propertiesOf, type Target } from '../limit-entry.ts'
@@ -20,13 +21,16 @@ interface FileLimit
 export function* fileLimitsFrom({ file }: ManagedLimits, position: number): Generator<FileLimit> {
   const { rules, tiers, overrides } = file.definition
   const overridesAt = rules.length + tiers.length
-  for (const { name, limits } of rules.slice(position)) yield { kind: 'rule', name, limits }
-  for (const { name, limits } of tiers.slice(Math.max(0, position - rules.length))) {
-    yield { kind: 'tier', name, limits }
-  }
+  for (const rule of rules.slice(position)) yield ofPlan('rule', rule)
+  for (const tier of tiers.slice(Math.max(0, position - rules.length))) yield ofPlan('tier', tier)
   for (let index = Math.max(0, position - overridesAt); index < overrides.length; index++) {
     yield ofOverride(overrides[index] as OverrideDefinition)
   }
+}
+
+/** `0/month` keeps its unit, because grants raise it. */
+function ofPlan(kind: Target['kind'], plan: RuleDefinition | TierDefinition): FileLimit {
+  return { kind, name: plan.name, limits: plan.zeroQuota ?? plan.limits }
 }
 
 function ofOverride({ rule: name, ...override }: OverrideDefinition): FileLimit {
@@ -41,7 +45,7 @@ export function findFileLimit(limits: ManagedLimits, target: Target): FileLimit 
   }
   const { rules, tiers } = limits.file.definition
   const found = (kind === 'rule' ? rules : tiers).find((one) => one.name === name)
-  return found && { kind, name, limits: found.limits }
+  return found && ofPlan(kind, found)
 }
 
 /** The override of the file for exactly this key or pattern. `id`: that of its limits. */
