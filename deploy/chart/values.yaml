@@ -87,9 +87,9 @@ networkPolicy:
 sidecar:
   # The ports of the application itself. The network policy closes all others of its pods.
   # applicationPorts: [3000]
-  # Where the node answers the application, if 8080 is in use. It also takes 4001 for other nodes, 9090 for its
-  # admin listener, and the first port from 4002 that is not named here for probes and metrics. To move that
-  # one, set `env.WEIR_RLS_METRICS`, such as ":4100". With `none`, or with client certificates, probes start a
+  # Where the node answers the application, if 8080 is in use. It also takes 4001 for other nodes, and 9090 for
+  # its admin listener. At the pod's address, this port serves probes and metrics. To move those, set
+  # `env.WEIR_RLS_METRICS`, such as ":4002". With `none`, or with client certificates, probes start a
   # process instead, which slows down a start with little processor time.
   port: 8080
 

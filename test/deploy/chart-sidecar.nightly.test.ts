@@ -15,6 +15,7 @@ import { repository } from '../support/repository-copy.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { copyExample, renderApplication } from './application-chart.ts'
 import { CHART, HELM_MS_MAX, manifestsIn, missingHelm, podVariables } from './chart.ts'
+import { renderNotes } from './chart-notes.ts'
 
 const NO_PORTS = 'sidecar: { applicationPorts: [] }'
 
@@ -56,7 +57,7 @@ test('a sidecar answers only its application, and ends after it', () => {
     { ports: [{ port: 4001 }, { port: 15008 }], from: [{ podSelector }] },
     { ports: [{ port: 3000 }, { port: 15008 }] },
     {
-      ports: [{ port: 4002 }],
+      ports: [{ port: 8085 }],
       from: [
         { ipBlock: { cidr: '169.254.7.127/32' } },
         { ipBlock: { cidr: expect.stringMatching(/\/128$/) } },
@@ -94,22 +95,24 @@ test('a sidecar lets Prometheus read its metrics, if there is a monitor', () => 
   })
 })
 
-test('the kubelet asks a port that takes no checks: a node without its peers is alive, but not ready', async () => {
+test('the kubelet asks an address that takes no checks: a node without its peers is alive, but not ready', async () => {
   const [port, seed] = await freePorts(2)
-  const { container } = sidecarOf(`${NO_PORTS}, env: { WEIR_RLS_METRICS: ":${port}" }`)
+  const { container } = sidecarOf(`sidecar: { port: ${port}, applicationPorts: [] }`)
+  const podIp = '127.0.0.2'
+  const { WEIR_LISTEN, WEIR_RLS_METRICS } = podVariables(container.env, podIp)
   const env = {
     WEIR_RULES: join(CHART, 'files/rules.yaml'),
-    WEIR_LISTEN: '127.0.0.1:0',
+    WEIR_LISTEN,
     WEIR_ADMIN: '127.0.0.1:0',
     WEIR_PEER_LISTEN: '127.0.0.1:0',
-    WEIR_RLS_METRICS: `127.0.0.1:${port}`,
+    WEIR_RLS_METRICS,
     WEIR_SEEDS: `127.0.0.1:${seed}`,
     WEIR_REQUIRE_JOIN: 'true',
   }
   const node = spawn(process.execPath, [WEIR_COMMAND, 'serve'], { env, stdio: 'ignore' })
   onTestFinished(() => stopProcess(node, 'SIGKILL'))
   const ask = async (get: { port: unknown; path: string }) =>
-    (await fetch(`http://127.0.0.1:${get.port}${get.path}`)).status
+    (await fetch(`http://${podIp}:${get.port}${get.path}`)).status
   const { httpGet } = container.livenessProbe
   await expect.poll(() => ask(httpGet), { timeout: PATIENCE_MS }).toBe(200)
   expect(await ask(container.startupProbe.httpGet)).toBe(503)
@@ -117,12 +120,16 @@ test('the kubelet asks a port that takes no checks: a node without its peers is 
 })
 
 test.for([
-  [NO_PORTS, 4002, 'HTTP'],
-  ['sidecar: { port: 4003, applicationPorts: [4002] }', 4004, 'HTTP'],
-  [`${NO_PORTS}, tls: { secretName: a }`, 4002, 'HTTPS'],
-] as const)('with %s, probes start no process, and ask port %i by %s', ([values, port, scheme]) => {
+  [NO_PORTS, 8080, 'HTTP', '[10.0.0.7]:8080'],
+  ['sidecar: { port: 4003, applicationPorts: [4002] }', 4003, 'HTTP', '[10.0.0.7]:4003'],
+  [`${NO_PORTS}, tls: { secretName: a }`, 8080, 'HTTPS', '[10.0.0.7]:8080'],
+  [`${NO_PORTS}, monitoring: { serviceMonitor: true }`, 8080, 'HTTP', null],
+  [`${NO_PORTS}, env: { WEIR_RLS_METRICS: ":4002" }`, 4002, 'HTTP', ':4002'],
+  [`${NO_PORTS}, livenessProbe: { httpGet: { port: 4002 } }`, 4002, 'HTTP', ':4002'],
+] as const)('with %s, probes start no process, and ask port %i by %s', (row) => {
+  const [values, port, scheme, listener] = row
   const { container, options } = sidecarOf(values)
-  expect(options.rlsMetrics).toBe(`:${port}`)
+  expect(options.rlsMetrics).toBe(listener)
   expect(container.startupProbe.httpGet).toEqual({ path: '/readyz', port, scheme })
   expect(container.livenessProbe.httpGet).toEqual({ path: '/livez', port, scheme })
 })
@@ -138,20 +145,48 @@ test.for([
 })
 
 test.for([
-  ['sidecar: { applicationPorts: [3000, 8080] }', /8080.*set sidecar\.port/],
-  ['sidecar: { port: 3000, applicationPorts: [3000] }', /3000.*set sidecar\.port/],
-  ['sidecar: { applicationPorts: [9090] }', /9090.*set env\.WEIR_ADMIN/],
-  ['sidecar: { applicationPorts: [4001] }', /4001.*another port/],
-  ['sidecar: { applicationPorts: [8081] }, rls: { enabled: true }', /8081.*rls\.enabled/],
-  ['sidecar: { port: 9090, applicationPorts: [] }', /sidecar\.port: .*9090/],
-] as const)('with %s, ports clash, and the error says what to do', ([values, message]) => {
-  expect(() => renderApplication(values)).toThrow(message)
+  [
+    'sidecar: { applicationPorts: [3000, 8080] }, monitoring: { serviceMonitor: true }',
+    8080,
+    'sidecar.port',
+  ],
+  ['sidecar: { port: 3000, applicationPorts: [3000] }', 3000, 'sidecar.port'],
+  ['sidecar: { applicationPorts: [9090] }', 9090, 'env.WEIR_ADMIN'],
+  ['sidecar: { applicationPorts: [4001] }', 4001, 'another port'],
+  ['sidecar: { applicationPorts: [8081] }, rls: { enabled: true }', 8081, 'rls.enabled'],
+] as const)('with %s, the policy opens a port of the sidecar, and a warning says so', (row) => {
+  const [values, port, fix] = row
+  const rendered = renderApplication(values)
+  expect(rendered.text).toMatch(new RegExp(`# Warning: .* ${port}\\b.*\\n#.*${fix}`))
+  expect(rendered.get('NetworkPolicy').spec.ingress).toContainEqual({
+    ports: expect.arrayContaining([{ port }]),
+  })
+})
+
+test('the notes have the warning about a port, too', () => {
+  expect(renderNotes(['mode="sidecar"', 'sidecar.applicationPorts=[8080]'])).toContain(
+    '# Warning: sidecar.applicationPorts',
+  )
+})
+
+test('a sidecar cannot use one port twice', () => {
+  const values = 'sidecar: { port: 9090, applicationPorts: [] }'
+  expect(() => renderApplication(values)).toThrow(/sidecar\.port: .*9090/)
 })
 
 test('the application can have the ports that its sidecar does not use', () => {
   const ports = 'sidecar: { port: 8085, applicationPorts: [6380, 8080, 8081, 9090] }'
-  const { options } = sidecarOf(`${ports}, env: { WEIR_ADMIN: "127.0.0.1:9095" }`)
+  const { options, rendered } = sidecarOf(`${ports}, env: { WEIR_ADMIN: "127.0.0.1:9095" }`)
+  expect(rendered.text).not.toContain('Warning')
   expect(options).toMatchObject({ listen: ['127.0.0.1:8085'], admin: '127.0.0.1:9095' })
+})
+
+test('the lines of rules may end with CR alone', () => {
+  const text = 'version: 1\nrules:\n  - name: a\n    limits: unlimited\n'
+  const rendered = renderApplication(
+    `${NO_PORTS}, rules: ${JSON.stringify(text.replaceAll('\n', '\r'))}`,
+  )
+  expect(rendered.get('ConfigMap', 'weir-rules').data).toEqual({ 'rules.yaml': text })
 })
 
 test('the cluster autoscaler may remove the machine of a sidecar', () => {
@@ -175,13 +210,11 @@ test('the example is a complete Deployment, whose autoscaler ignores the sidecar
   const applied = manifestsIn(
     execFileSync('sh', ['-ec', script, repository], { cwd, encoding: 'utf8', stdio: 'pipe' }),
   )
-  const misplaced = ['template', 'shop', 'deploy/sidecar', '--set', 'backups.enabled=true']
-  expect(() =>
-    execFileSync('node', [join(repository, 'scripts/helm.mjs'), ...misplaced], {
-      cwd,
-      stdio: 'pipe',
-    }),
-  ).toThrow('`weir.backups`')
+  const command = [join(repository, 'scripts/helm.mjs'), 'template', 'shop', 'deploy/sidecar']
+  const renderWith = (setting: string) => () =>
+    execFileSync('node', [...command, '--set', setting], { cwd, stdio: 'pipe' })
+  expect(renderWith('backups.enabled=true')).toThrow('`weir.backups`')
+  expect(renderWith('weir.sidecar.port=8080')).toThrow(/8080.*set sidecar\.port/)
   const find = (kind: string) =>
     applied.find((one) => one.kind === kind) ?? expect.unreachable(kind)
   const { replicas, template } = find('Deployment').spec

@@ -2,7 +2,8 @@
 {{- if not .Values.rules }}
 {{- .Files.Get "files/rules.yaml" }}
 {{- else if kindIs "string" .Values.rules }}
-{{- .Values.rules }}
+{{- /* `nindent` knows only LF. */}}
+{{- .Values.rules | replace "\r\n" "\n" | replace "\r" "\n" }}
 {{- else }}
 {{- /* Helm reads `off` as false. */}}
 {{- $file := deepCopy .Values.rules }}
@@ -79,11 +80,10 @@
 {{- if and (eq .Values.mode "sidecar") .Values.networkPolicy.enabled (not (hasKey .Values.sidecar "applicationPorts")) }}
 {{- fail "sidecar.applicationPorts: list the ports of your application, such as [3000], because the network policy closes all others of its pods. [] if it has none, or a policy of its own opens them" }}
 {{- end }}
-{{- if eq .Values.mode "sidecar" }}{{ include "weir.checkPorts" . }}{{ end }}
 {{- end }}
 
-{{- /* The containers of a pod share its ports. */}}
-{{- define "weir.checkPorts" }}
+{{- /* The ports of a sidecar as JSON, each with its use and how to free it. The containers of a pod share its ports. */}}
+{{- define "weir.sidecarPorts" }}
 {{- $uses := dict "4001" "other nodes: choose another port" }}
 {{- /* An admin listener beyond loopback may be listed on purpose, so that the network policy opens it. */}}
 {{- if not (or (include "weir.options" . | fromJson).WEIR_ADMIN .Values.envFrom) }}
@@ -96,9 +96,19 @@
 {{- fail (printf "sidecar.port: the sidecar uses port %s for %s" $own .) }}
 {{- end }}
 {{- $_ := set $uses $own "checks: set sidecar.port to a free port, and let the application ask Weir there" }}
+{{- toJson $uses }}
+{{- end }}
+
+{{- /* Comments, and no error: a port of the sidecar may be listed so that the network policy opens it, as for Prometheus. */}}
+{{- define "weir.portWarnings" }}
+{{- if eq .Values.mode "sidecar" }}
+{{- $uses := include "weir.sidecarPorts" . | fromJson }}
 {{- range $port := .Values.sidecar.applicationPorts }}
 {{- with get $uses (toString $port) }}
-{{- fail (printf "sidecar.applicationPorts: the sidecar uses port %v for %s" $port .) }}
+# Warning: sidecar.applicationPorts has {{ $port }}, at which your application cannot listen.
+# The sidecar uses it for {{ . }}.
+#
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -23,12 +23,21 @@
 {{- $_ := set $options "WEIR_TLS_CLIENT_CA" "/run/secrets/weir-certificate/ca.crt" }}
 {{- end }}
 {{- end }}
-{{- /* The kubelet cannot reach loopback. This listener has only probes and metrics, at the first free port. */}}
+{{- /* The kubelet cannot reach loopback. So the pod's address has only probes and metrics, at the port for checks: */}}
+{{- /* any further port may be one of the application. With a monitor, the listener for checks is there already. */}}
 {{- if and (eq .Values.mode "sidecar") (not .Values.tls.requireClientCertificate) }}
+{{- if not .Values.monitoring.serviceMonitor }}
+{{- $_ := set $options "WEIR_RLS_METRICS" (printf "[$(POD_IP)]:%s" (include "weir.port" .)) }}
+{{- end }}
+{{- /* A probe in the values may ask the first free port from 4002 instead. */}}
 {{- $used := append (.Values.sidecar.applicationPorts | default list) .Values.sidecar.port | toStrings }}
 {{- $port := 4002 }}
 {{- range $used }}{{ if has (toString $port) $used }}{{ $port = add1 $port }}{{ end }}{{ end }}
+{{- range pick .Values "startupProbe" "livenessProbe" "readinessProbe" }}
+{{- if eq (toString ((.httpGet).port | default (.tcpSocket).port)) (toString $port) }}
 {{- $_ := set $options "WEIR_RLS_METRICS" (printf ":%d" $port) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- range $variable, $value := .Values.env }}
 {{- $_ := set $options $variable $value }}

@@ -2,6 +2,7 @@
 {{- if and (eq .Values.mode "sidecar") .Chart.IsRoot }}
 # These objects start no node. For a Deployment with the sidecar, render the chart deploy/sidecar instead.
 {{- end }}
+{{- include "weir.portWarnings" . }}
 # Its name stands for the addresses of all nodes: the one seed they need.
 apiVersion: v1
 kind: Service

@@ -3,6 +3,10 @@
 {{- fail (printf "`%s` is a setting of Weir's chart, and has no effect here. Write `weir.%s`" . .) }}
 {{- end }}
 {{- end }}
+{{- $port := first .Values.weir.sidecar.applicationPorts }}
+{{- with get (include "weir.sidecarPorts" .Subcharts.weir | fromJson) (toString $port) }}
+{{- fail (printf "weir.sidecar.applicationPorts: the sidecar uses port %v for %s" $port .) }}
+{{- end }}
 {{- /* Each field is inserted alone, so that you can add to it. Helm's `merge` does not join lists. */}}
 {{- $weir := (include "weir.sidecar" . | fromYaml).spec.template -}}
 apiVersion: apps/v1
@@ -40,7 +44,7 @@ spec:
           env:
             - { name: WEIR_URL, value: "http://127.0.0.1:{{ .Values.weir.sidecar.port }}" }
           ports:
-            - { name: http, containerPort: {{ first .Values.weir.sidecar.applicationPorts }} }
+            - { name: http, containerPort: {{ $port }} }
           readinessProbe: { tcpSocket: { port: http }, periodSeconds: 2 }
           # Kubernetes still sends requests for some seconds after a pod was asked to end.
           lifecycle: { preStop: { sleep: { seconds: 10 } } }
