@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { SENDER } from './first-messages.ts'
 import {
   ACTIONS,
   type Action,
@@ -16,7 +17,7 @@ import {
   VERDICTS,
   type Verdict,
 } from './frozen.ts'
-import { messagesOf, SENDER } from './messages.ts'
+import { messagesOf } from './messages.ts'
 import { RELEASES, releasesSince, samplesOf } from './samples.ts'
 
 // Nodes of neighbouring releases form one cluster, so each reads what the other writes.

@@ -72,6 +72,7 @@ export type { Counts, DigestBlock } from '../../crdt/counts.ts'
 export type { NodeId } from '../../crdt/node-id.ts'
 export { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 export type { Reservation } from '../../src/runtime/checks/reservation-ids.ts'
+export { RateLimiterWeir } from '../../src/sdk/stores/rate-limiter-flexible.ts'
 
 /** The frame of a message in hexadecimal digits, for peers with this protocol version. */
 export function frameOf(message: Message, version: number, sender?: NodeId): string {

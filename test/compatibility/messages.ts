@@ -1,16 +1,13 @@
+import { CHECKS, COUNTS, KEY, LEAN_MESSAGES, MESSAGES, OTHER, SENDER } from './first-messages.ts'
 import type {
   AllotmentReport,
   AllotmentUpdate,
   Counts,
-  DigestBlock,
   EntryWrite,
   ForwardedCheck,
   ForwardedDecision,
-  Lease,
-  MemberRecord,
   Message,
   NodeId,
-  WeightReport,
 } from './frozen.ts'
 
 /**
@@ -20,206 +17,6 @@ import type {
  *
  * Every object has a declared type, so that tools that rename a property find it here.
  */
-
-export const SENDER = '12D3KooWQYzUhVnTx7dYPBfSkYHXYz3JFj8iL6GnbS9uLJxwgsFN' as NodeId
-const OTHER = '12D3KooWBMFhTbEyCTTtJYKuWcTyQ4Z6wMAWTx8cJmc4rkLmtYxM' as NodeId
-
-/** Counts of two members for two rules. The second member also gave tokens back. */
-const COUNTS: Counts = {
-  actors: [
-    { node: SENDER, incarnation: 7_235_000_000_000_001 },
-    { node: OTHER, incarnation: 7_235_000_000_000_002 },
-    { node: OTHER, incarnation: 7_235_000_000_000_002, credit: true },
-  ],
-  blocks: [
-    {
-      rule: 'per-user',
-      sliceMs: [1_250, 60_000],
-      base: [1_413_120_000, 29_440_000],
-      entries: [
-        ...[0x8000_0001, 0x0000_0102, 0, 3, 2, 11, 12, 4, 1, 13],
-        ...[0x8000_0001, 0x0000_0102, 1, 5, 0, 6, 3, 14, 15, 0xffff_ffff],
-      ],
-    },
-    { rule: 'größe', sliceMs: [77], base: [78], entries: [0xffff_fffe, 79, 2, 0, 1, 80] },
-  ],
-}
-const NO_COUNTS: Counts = { actors: [], blocks: [] }
-
-function member(
-  id: NodeId,
-  refutation: number,
-  state: MemberRecord['state'],
-  addresses: readonly string[] = [],
-): MemberRecord {
-  return { id, name: 'node-é', incarnation: 7_235_000_000_000_003, refutation, state, addresses }
-}
-
-const ADDRESSES = ['/ip4/192.0.2.1/tcp/7946', '/dns4/weir.example/tcp/7947']
-const MEMBERS: readonly MemberRecord[] = [
-  member(SENDER, 21, 'joining', ADDRESSES),
-  member(OTHER, 22, 'active'),
-  member('c' as NodeId, 23, 'suspect'),
-  member('d' as NodeId, 24, 'dead'),
-  member('e' as NodeId, 0xffff_ffff, 'left'),
-]
-
-const REPORT: WeightReport = {
-  demand: 31,
-  tables: [
-    { version: 32, digest: 0x8000_0033 },
-    { version: 34, digest: 35 },
-  ],
-}
-
-const KEY: Pick<ForwardedCheck, 'hashHi' | 'hashLo'> = { hashHi: 0x8000_0041, hashLo: 0x42 }
-const CHECKS: readonly ForwardedCheck[] = [
-  {
-    ...KEY,
-    id: 43,
-    rule: 'per-user',
-    action: 'check',
-    cost: 44,
-    hops: 1,
-    isForHolder: true,
-    requestedLeaseTokens: 45,
-  },
-  { ...KEY, id: 46, rule: 'größe', action: 'refund', cost: 47, hops: 1 },
-  { ...KEY, id: 48, rule: 'größe', action: 'undo', cost: 49, hops: 2, ageMs: 50 },
-  { ...KEY, id: 51, rule: 'per-user', action: 'penalise', cost: 52, hops: 1, isForHolder: true },
-  { ...KEY, id: 53, rule: 'per-user', action: 'reset', cost: 0, hops: 1, isForHolder: true },
-]
-
-function decision(
-  id: number,
-  verdict: ForwardedDecision['verdict'],
-  lease?: Lease,
-): ForwardedDecision {
-  return {
-    id,
-    verdict,
-    limit: 1,
-    remaining: 62,
-    retryAfterMs: 63,
-    resetMs: 64,
-    delayMs: 65,
-    lease,
-  }
-}
-
-const DECISIONS: readonly ForwardedDecision[] = [
-  decision(66, 'allowed', { tokens: 67, forMs: 68 }),
-  decision(69, 'over_limit'),
-  decision(70, 'partition_share'),
-  decision(71, 'partition_closed'),
-  decision(72, 'overloaded'),
-  decision(73, 'unknown_rule'),
-  decision(74, 'moved'),
-]
-
-const BUCKETS = Uint32Array.from({ length: 256 }, (_, bucket) => bucket * 0x0100_8001)
-const DIGESTS: readonly DigestBlock[] = [
-  { rule: 'per-user', limit: 1, sliceMs: 81, from: 82, to: 83, buckets: BUCKETS },
-  { rule: 'größe', limit: 1, sliceMs: 81, from: 82, to: 83, buckets: new Uint32Array(256) },
-]
-
-const MESSAGES: readonly Message[] = [
-  {
-    type: 'gossip',
-    incarnation: 7_235_000_000_000_004,
-    sequence: 92,
-    sentMs: 1_766_400_000_093,
-    view: 0x8000_0094,
-    members: MEMBERS,
-    counts: COUNTS,
-    weightReport: REPORT,
-  },
-  { type: 'membership-sync', view: 95, members: MEMBERS },
-  { type: 'forward', sentMs: 1_766_400_000_096, view: 97, checks: CHECKS, counts: COUNTS },
-  { type: 'reply', view: 98, decisions: DECISIONS, counts: COUNTS },
-  { type: 'digest', round: 99, blocks: DIGESTS, isPairwise: true },
-  {
-    type: 'repair',
-    round: 100,
-    counts: COUNTS,
-    requestedBuckets: [
-      { rule: 'per-user', bits: Uint8Array.from({ length: 32 }, (_, byte) => byte + 101) },
-    ],
-    isLast: true,
-  },
-  {
-    type: 'ownership-transfer',
-    counts: COUNTS,
-    levels: [
-      { rule: 'per-user', meters: [111, 112, 113], entries: [0x8000_0114, 115, 116, 117, 118] },
-      { rule: 'größe', meters: [1, 2, 3, 4, 5, 6], entries: [7, 8, 9, 10, 11, 12, 13, 14] },
-    ],
-    members: MEMBERS.slice(0, 1),
-  },
-  { type: 'settings', rules: '0123456789abcdef', gossipIntervalMs: 121, fanout: 122 },
-  {
-    type: 'weights',
-    tables: [
-      { version: 131, members: [OTHER, SENDER], parts: [201, 1_799] },
-      { version: 132, members: [], parts: [] },
-    ],
-  },
-  {
-    type: 'local-sync',
-    sequence: 141,
-    acknowledgedSequence: 142,
-    syncState: 'isolated',
-    counts: COUNTS,
-  },
-  {
-    type: 'heartbeat',
-    incarnation: 7_235_000_000_000_005,
-    sentMs: 1_766_400_000_151,
-    view: 152,
-    needsSignOfLife: true,
-    gossipSequence: 153,
-    weightReport: REPORT,
-  },
-]
-
-/** Messages without their optional fields, and with values that are missing above. */
-const LEAN_MESSAGES: readonly Message[] = [
-  {
-    type: 'gossip',
-    incarnation: 1,
-    sequence: 0,
-    sentMs: 2,
-    view: 3,
-    members: [],
-    counts: NO_COUNTS,
-  },
-  { type: 'forward', sentMs: 4, view: 5, checks: CHECKS.slice(1, 2), counts: NO_COUNTS },
-  { type: 'reply', view: 6, decisions: DECISIONS.slice(1, 2), counts: NO_COUNTS },
-  { type: 'hand-over-sent', id: 7, extent: 'all' },
-  { type: 'repair', round: 8, counts: NO_COUNTS, requestedBuckets: [], isLast: false },
-  {
-    type: 'local-sync',
-    sequence: 9,
-    acknowledgedSequence: 10,
-    syncState: 'ready',
-    counts: NO_COUNTS,
-  },
-  {
-    type: 'local-sync',
-    sequence: 11,
-    acknowledgedSequence: 12,
-    syncState: 'bounded',
-    counts: NO_COUNTS,
-  },
-  {
-    type: 'heartbeat',
-    incarnation: 13,
-    sentMs: 14,
-    view: 15,
-    needsSignOfLife: false,
-    gossipSequence: 16,
-  },
-]
 
 /** With protocol version 2, the names of rules can have 256 characters, and checks can be traced. */
 const LONG_NAME = 'long'.repeat(64)
@@ -547,6 +344,54 @@ const NUMBERED_HAND_OVER: readonly Message[] = [
   { type: 'hand-over-confirmed', id: 2 ** 40 },
 ]
 
+const LISTED_SYNC = {
+  ...OVERSHOOT_SYNC,
+  extent: 'none',
+  busyKeys: [{ id: 311, limitsId: 0x8000_0312, used: 313, freeInMs: 314 }],
+  rumours: [{ id: 315, ageMs: 316 }],
+  histories: [
+    { ...FETCHED_KEY, index: 1, atMs: 1_766_000_000_317, uncountedMs: 318, pauses: [319, 320] },
+  ],
+  usedUpKeys: [{ id: 321, limitsId: 0x8000_0322, limit: 2, forMs: 323 }],
+} satisfies Message
+
+const LATER_EXTENTS = (['overflow', 'earlier', 'all'] as const).map((extent): Message => {
+  return { ...OVERSHOOT_SYNC, extent }
+})
+
+const REFUSED_KEYS = [{ id: 2 ** 52 + 331, limitsId: 0x8000_0332, forMs: 333 }]
+
+/** The fields that release 0.7.0 adds. */
+function withFairnessAndLevels(message: Message): Message {
+  switch (message.type) {
+    case 'gossip':
+      return { ...message, refusedKeys: REFUSED_KEYS }
+    case 'forward': {
+      const fair: readonly ForwardedCheck[] = [
+        { ...CHECK, atLimitForMs: 334 },
+        { ...CHECK, waitedMs: 335 },
+      ]
+      return { ...message, checks: [...message.checks, ...fair] }
+    }
+    case 'reply': {
+      const period = { used: 336, startMs: 1_764_000_000_337, endMs: 1_765_000_000_338 }
+      const previous = { ...period, tableWasFull: true } as const
+      const usage = [{ used: 339, renewsMs: 1_766_000_000_340, previous }]
+      const first = message.decisions[0] as ForwardedDecision
+      return { ...message, decisions: [...message.decisions, { ...first, usage }] }
+    }
+    case 'settings':
+      return { ...message, release: '0.7.0' }
+    case 'overshoot-sync':
+      return LISTED_SYNC
+    default:
+      return message
+  }
+}
+
+/** The place of the report of weights is empty. */
+const ONLY_REFUSED_KEYS = withFairnessAndLevels(LEAN_MESSAGES[0] as Message)
+
 /** The messages of a release, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
@@ -564,8 +409,11 @@ export function messagesOf(release: string): {
   const withFleets = withSettlements.map(withFleetsAndPlans)
   const withHandOver = [...withRecalls, ONLY_ZONE, ...HAND_OVER, ...KEY_FETCH]
   if (release === '0.5.0') return { full: withFleets, lean: withHandOver }
+  const withOvershoot = [...withFleets.map(withDoubtsAndEndedPeriods), OVERSHOOT_SYNC]
+  const withStages = [...withHandOver, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER]
+  if (release === '0.6.0') return { full: withOvershoot, lean: withStages }
   return {
-    full: [...withFleets.map(withDoubtsAndEndedPeriods), OVERSHOOT_SYNC],
-    lean: [...withHandOver, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER],
+    full: withOvershoot.map(withFairnessAndLevels),
+    lean: [...withStages, ...LATER_EXTENTS, ONLY_REFUSED_KEYS],
   }
 }

@@ -8,7 +8,8 @@ import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
 import { createNode, type NodeOptions, OLDEST_PROTOCOL_VERSION, offersOf } from './frozen.ts'
-import { RELEASES, releasesSince, samplesOf } from './samples.ts'
+import { openNode } from './released-node.ts'
+import { LAST_RELEASE, RELEASES, releasesSince, samplesOf } from './samples.ts'
 import { CLUSTER_NAME, CUSTOMER, CUSTOMER_USE, FIRST_MS, SECOND_MS } from './scenario.ts'
 
 // Nodes that start with the files of a release are the same members and know the same counts.
@@ -59,22 +60,27 @@ describe.each(RELEASES)('a node of a cluster, with the files of release %s', (re
     const settled = await node.settle(samples.reservations[0], 4)
     expect(settled).toMatchObject({ type: 'settled', again: false })
   })
-
-  test('offers its peers the same protocols and the same gossip topic', async () => {
-    const topic = '/payments/rl/1/delta'
-    const address = node.peerAddresses[0] ?? ''
-    const { protocols, topics } = await offersOf(address, { secretFile, topic })
-    const version = Math.max(samples.protocolVersion, OLDEST_PROTOCOL_VERSION)
-    expect(protocols).toContain(`/weir/frames/${version}//payments/rl/1/delta`)
-    expect(protocols).toContain(`/weir/shortcut/${version}//payments/rl/1/delta`)
-    expect(topics).toEqual([topic])
-  })
 })
 
-test.each(RELEASES)('a node without a secret hashes keys as in release %s', async (release) => {
-  const node = await start(release, { cluster: { name: CLUSTER_NAME } })
-  expect(node.inspect('hourly', 'alice')).toMatchObject({ hash: aliceHash(release, 2) })
-  await node.close()
+test('a node offers its peers the protocols and the gossip topic of each release', async () => {
+  const secretFile = samplesOf(LAST_RELEASE).pathOf('secret.key')
+  const node = await start(LAST_RELEASE, { cluster: { name: CLUSTER_NAME, secretFile } })
+  onTestFinished(() => node.close())
+  const topic = '/payments/rl/1/delta'
+  const { protocols, topics } = await offersOf(node.peerAddresses[0] ?? '', { secretFile, topic })
+  for (const release of RELEASES) {
+    const version = Math.max(samplesOf(release).protocolVersion, OLDEST_PROTOCOL_VERSION)
+    expect(protocols).toContain(`/weir/frames/${version}//payments/rl/1/delta`)
+    expect(protocols).toContain(`/weir/shortcut/${version}//payments/rl/1/delta`)
+  }
+  expect(topics).toEqual([topic])
+})
+
+test('a node without a secret hashes keys as in each release', async () => {
+  const node = await start(LAST_RELEASE, { cluster: { name: CLUSTER_NAME } })
+  onTestFinished(() => node.close())
+  for (const release of RELEASES)
+    expect(node.inspect('hourly', 'alice'), release).toMatchObject({ hash: aliceHash(release, 2) })
 })
 
 describe.each(RELEASES)('a node with the data directory of release %s', (release) => {
@@ -154,16 +160,10 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
 test.each(releasesSince('0.4.0'))(
   'debts, permits and carried use of release %s count once',
   async (release) => {
-    const { folder } = folderOfTest()
-    const copyOf = (name: string) => {
-      copyFileSync(samplesOf(release).pathOf(name), join(folder, name))
-      return join(folder, name)
-    }
-    const node = await start(release, {
-      snapshotFile: copyOf('adjusted-snapshot.bin'),
-      limitsFile: copyOf('adjusted-limits.log'),
+    const node = await openNode(release, NOW_MS, {
+      snapshotFile: 'adjusted-snapshot.bin',
+      limitsFile: 'adjusted-limits.log',
     })
-    onTestFinished(() => node.close())
     expect(await node.check({ rule: 'plans', key: 'acme', cost: 1 })).toMatchObject({
       remaining: 120 - 90 - 5 - 1,
     })

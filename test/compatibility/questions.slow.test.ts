@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { type Exchange, factsOf, recordQuestions } from './questions.ts'
-import { RELEASES, samplesOf } from './samples.ts'
+import { LAST_RELEASE, samplesOf } from './samples.ts'
 
 // Questions and reports are JSON inside a frame. A node ignores one in which it misses a field, and
 // operators then see only a part of their cluster.
 
 /** The only release whose nodes ask those of this build. */
-const release = RELEASES.at(-1) as string
+const release = LAST_RELEASE
 const DEADLINE_MS = 150_000
 
 /** Whether a node has problems depends on the machine. */

@@ -6,6 +6,8 @@ const FOLDER = join(import.meta.dirname, 'released')
 /** Each has a folder with what it wrote. */
 export const RELEASES: readonly string[] = readdirSync(FOLDER).sort()
 
+export const LAST_RELEASE = RELEASES.at(-1) as string
+
 /** The releases from this one on. */
 export function releasesSince(first: string): readonly string[] {
   return RELEASES.slice(RELEASES.indexOf(first))

@@ -53,6 +53,9 @@ export const KEYS: readonly (readonly [rule: string, key: string])[] = [
   ['per-api-key@acme-*', 'acme-1'],
 ]
 
+/** A billing day as Java's `ZonedDateTime` prints it. In UTC it is a day earlier. */
+export const ZONED_DAY = '2025-11-20T00:30+01:00[Europe/Berlin]'
+
 /** Rules with every property of the format. Snapshots hold limits of more than a minute. */
 export const RULES = `version: 1
 defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, partition_weights: nodes, headers: both, loose_paths: true }
@@ -145,7 +148,21 @@ rules:
   - name: tolerant-share
     limits: [{ rate: 100/m }]
     overshoot: 10%
+  - name: fair
+    limits: [{ rate: 1000/month }]
+    on_partition: fair
+  - name: per-node
+    limits: [{ rate: 1000/month }]
+    overshoot: 1/node
+    on_partition: fair
+  - name: limits
+    limits: [{ rate: 100/m }]
+    limits_from_request: true
 overrides:
+  - rule: billed
+    key: in-file
+    limits: [{ rate: 100/month }]
+    billing_day: "${ZONED_DAY}"
   - { rule: monthly, key: vip, limits: [{ rate: 2000/month }] }
   - { rule: office, key: 192.0.2.0/28, limits: [{ rate: 0/d }], expires: 2038-12-31 }
   - rule: per-api-key
@@ -207,6 +224,30 @@ export const ENDING_LIMITS = ['acme', 'team-*'].flatMap((key) => [
   { rule: 'monthly', key, limits: [{ rate: '80/month' }], expires: '2026-01-15T16:00:00Z' },
   { rule: 'monthly', key, limits: [{ rate: '0/s' }], expires: '2026-01-15T14:00:00Z' },
 ])
+
+/** Set at run time. */
+export const ZONED_LIMIT = {
+  rule: 'billed',
+  key: 'at-run-time',
+  limits: [{ rate: '100/month' }],
+  billing_day: ZONED_DAY,
+}
+/** Keys that get that billing day from the rules file, from an operator, and from their checks. */
+export const ZONED_USE = [
+  { rule: 'billed', key: 'in-file', cost: 11 },
+  { rule: 'billed', key: 'at-run-time', cost: 12 },
+  {
+    rule: 'billed',
+    key: 'in-check',
+    cost: 13,
+    descriptor: (name: string) => (name === 'since' ? ZONED_DAY : undefined),
+  },
+] as const
+/** Under `on_partition: fair` and `overshoot: 1/node`. */
+export const FLEET_USE = [
+  { rule: 'fair', key: 'alice', cost: 14 },
+  { rule: 'per-node', key: 'alice', cost: 15 },
+] as const
 
 /** Three days before the others, a node stores usage. Its minutes are later added up to hours. */
 export const EARLIER_MS = FIRST_MS - 3 * 86_400_000

@@ -7,6 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { backupOf, restore } from './backup-requests.ts'
 import { askOnStream, STREAM_LINES } from './check-stream.ts'
+import { SENDER } from './first-messages.ts'
 import {
   createNode,
   digestFrame,
@@ -23,7 +24,7 @@ import {
   weightDigest,
 } from './frozen.ts'
 import { readHistory } from './history.ts'
-import { messagesOf, SENDER } from './messages.ts'
+import { messagesOf } from './messages.ts'
 import { recordQuestions } from './questions.ts'
 import {
   CAPACITIES,
@@ -35,6 +36,7 @@ import {
   EARLIER_MS,
   ENDING_LIMITS,
   FIRST_MS,
+  FLEET_USE,
   GRANTS,
   HASHED_LIMIT,
   KEYS,
@@ -47,7 +49,10 @@ import {
   SENT_LIMITS,
   SET_LIMITS,
   WEIGHTS,
+  ZONED_LIMIT,
+  ZONED_USE,
 } from './scenario.ts'
+import { recordStoreCalls } from './store-calls.ts'
 
 /** By then two nodes have joined, and have copied each other's events. */
 const COPIES_MS = 12_000
@@ -99,6 +104,8 @@ async function writeAll(): Promise<void> {
   await writeKeyring()
   await writeSummaries()
   await writeQuotas()
+  await writeFleetCounts()
+  await writeStores()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -327,6 +334,29 @@ async function writeQuotas(): Promise<void> {
   await node.close()
   await write('quota-snapshot.bin', await readFile(files.snapshotFile))
   await write('quota-limits.log', await readFile(files.limitsFile))
+}
+
+/** A node stores counts under `fair`, `1/node` and billing days with a zone, and writes a backup. */
+async function writeFleetCounts(): Promise<void> {
+  const files = { snapshotFile: join(scratch, 'fleet'), limitsFile: join(scratch, 'fleet.log') }
+  const clock = { nowMs: () => SECOND_MS }
+  const node = await createNode({ ...files, rules: join(folder, 'rules.yaml'), clock })
+  await send(node, '/api/v1/rate-limits', ZONED_LIMIT)
+  for (const check of [...ZONED_USE, ...FLEET_USE]) await node.check(check)
+  await write('fleet.backup', await backupOf(node))
+  await node.close()
+  await write('fleet-snapshot.bin', await readFile(files.snapshotFile))
+  await write('fleet-limits.log', await readFile(files.limitsFile))
+}
+
+/** What a store sends, and what a node keeps of that. Locks and tombstones are too short for a snapshot. */
+async function writeStores(): Promise<void> {
+  const snapshotFile = join(scratch, 'stores')
+  const clock = { nowMs: () => SECOND_MS }
+  const node = await createNode({ snapshotFile, rules: join(folder, 'rules.yaml'), clock })
+  await writeJson('store-calls.json', await recordStoreCalls(node))
+  await node.close()
+  await write('store-snapshot.bin', await readFile(snapshotFile))
 }
 
 /**

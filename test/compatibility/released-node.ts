@@ -1,0 +1,29 @@
+import { copyFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { onTestFinished } from 'vitest'
+import { SMALL_TABLES } from '../support/core/nodes.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
+import { createNode, type WeirNode } from './frozen.ts'
+import { samplesOf } from './samples.ts'
+
+/** A node for one test, with the rules of a release and copies of the named samples. Its clock stands still. */
+export async function openNode(
+  release: string,
+  nowMs: number,
+  samples: { readonly snapshotFile?: string; readonly limitsFile?: string } = {},
+): Promise<WeirNode> {
+  const { pathOf } = samplesOf(release)
+  const { folder } = folderOfTest()
+  const files = Object.entries(samples).map(([option, name]) => {
+    copyFileSync(pathOf(name), join(folder, name))
+    return [option, join(folder, name)]
+  })
+  const node = await createNode({
+    ...SMALL_TABLES,
+    ...Object.fromEntries(files),
+    rules: pathOf('rules.yaml'),
+    clock: { nowMs: () => nowMs },
+  })
+  onTestFinished(() => node.close())
+  return node
+}
