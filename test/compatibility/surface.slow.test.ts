@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { missingFacts } from './facts.ts'
-import { clientProgramErrors, releasedTypesErrors } from './released-programs.ts'
+import { clientProgram, type Program, Programs, releasedTypesProgram } from './released-programs.ts'
 import { RELEASES, releasesSince } from './samples.ts'
 import { LISTS, MISSING_TOOLS } from './surface/lists.ts'
 
@@ -43,25 +43,6 @@ const ADDED_TO_CLIENT: Readonly<Record<string, readonly string[]>> = {
   '0.2.0': ['report', 'slot'],
 }
 
-describe.each(RELEASES)('a program for the `Client` of %s', (version) => {
-  const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
-
-  test('can call its methods, and give its own implementation to the middleware', () => {
-    const program = `
-      export const called: ReleasedClient = createClient({ url: '', onFailure: 'open' })
-      export const declared = (client: Client): ReleasedClient => client
-      export const forExpress: express.RateLimitOptions<never, never> = { client: own, rule: 'api' }
-      export const forFastify: fastify.RateLimitOptions = { client: own }`
-    expect(clientProgramErrors(library, program)).toEqual([])
-  })
-
-  test('can implement it without any method that was added after 0.3.0', () => {
-    const added = (ADDED_TO_CLIENT[version] ?? []).map((name) => `'${name}'`).join(' | ')
-    const program = `export const implemented: Omit<Client, ${added || 'never'}> = own`
-    expect(clientProgramErrors(library, program)).toEqual([])
-  })
-})
-
 /** The same for `WeirNode`. Further methods belong to a subtype that `createNode` returns. */
 const ADDED_TO_NODE: Readonly<Record<string, readonly string[]>> = {
   '0.1.0': ['drain', 'listenRedis', 'listenRls', 'report'],
@@ -74,50 +55,67 @@ function implementing(type: string, members: readonly string[] = []): string {
   return `export const as${type} = (own: Released.${type}): Omit<${type}, ${omitted}> => own\n`
 }
 
-test.each(RELEASES)(
-  'a `Client` and a `WeirNode` that return the values of %s still compile',
-  (version) => {
-    const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
-    // `book` has a class with private fields, so a program can only pass on that of a real node.
-    const program =
-      implementing('Client', ADDED_TO_CLIENT[version]) +
-      implementing('WeirNode', [...(ADDED_TO_NODE[version] ?? []), 'book'])
-    expect(releasedTypesErrors(library, program)).toEqual([])
-  },
-)
+const programs = new Programs()
+const libraryOf = (version: string) => readFileSync(join(released, version, 'library.txt'), 'utf8')
 
-test.each(releasesSince('0.4.0'))(
-  'a `JointClient` and a `JointNode` of %s still compile',
-  (version) => {
-    const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
-    const program = implementing('JointClient') + implementing('JointNode', ['book'])
-    expect(releasedTypesErrors(library, program)).toEqual([])
-  },
-)
+function testProgram(name: string, program: Program, expected: readonly unknown[] = []): void {
+  const errors = programs.add(program)
+  test(name, () => expect(errors()).toEqual(expected))
+}
 
-test.each(releasesSince('0.5.0'))(
-  'a `UsageClient` and a `UsageNode` of %s still compile',
-  (version) => {
-    const library = readFileSync(join(released, version, 'library.txt'), 'utf8')
-    const program = implementing('UsageClient') + implementing('UsageNode', ['book'])
-    expect(releasedTypesErrors(library, program)).toEqual([])
-  },
-)
+describe.each(RELEASES)('a program of release %s', (version) => {
+  const library = libraryOf(version)
+  testProgram(
+    'can call the methods of its `Client`, and give its own implementation to the middleware',
+    clientProgram(
+      library,
+      `export const called: ReleasedClient = createClient({ url: '', onFailure: 'open' })
+      export const declared = (client: Client): ReleasedClient => client
+      export const forExpress: express.RateLimitOptions<never, never> = { client: own, rule: 'api' }
+      export const forFastify: fastify.RateLimitOptions = { client: own }`,
+    ),
+  )
 
-test('a program that lacks a method of `WeirNode`, or a field of a result, does not compile', () => {
-  const library = readFileSync(join(released, '0.2.0/library.txt'), 'utf8')
-  expect(releasedTypesErrors(library, implementing('WeirNode', ['book']))).toEqual([
-    expect.stringContaining("'report'"),
-  ])
-  const withoutLag = library.replace('  readonly lagMs: number;\n', '')
-  expect(
-    releasedTypesErrors(withoutLag, implementing('WeirNode', ['book', 'report'])),
-  ).toHaveLength(1)
+  const added = (ADDED_TO_CLIENT[version] ?? []).map((name) => `'${name}'`).join(' | ')
+  testProgram(
+    'can implement `Client` without any method that was added after 0.3.0',
+    clientProgram(library, `export const implemented: Omit<Client, ${added || 'never'}> = own`),
+  )
+
+  const subtypes = [
+    ...(releasesSince('0.4.0').includes(version) ? ['Joint'] : []),
+    ...(releasesSince('0.5.0').includes(version) ? ['Usage'] : []),
+  ]
+  // `book` has a class with private fields, so a program can only pass on that of a real node.
+  const implementations = [
+    implementing('Client', ADDED_TO_CLIENT[version]),
+    implementing('WeirNode', [...(ADDED_TO_NODE[version] ?? []), 'book']),
+    ...subtypes.map(
+      (kind) => implementing(`${kind}Client`) + implementing(`${kind}Node`, ['book']),
+    ),
+  ]
+  testProgram(
+    'can implement its clients and nodes, and return the values of its release',
+    releasedTypesProgram(library, implementations.join('')),
+  )
 })
 
-test('a program that lacks a method of `Client` does not compile', () => {
-  const library = readFileSync(join(released, '0.2.0/library.txt'), 'utf8')
-  expect(clientProgramErrors(library, 'export const implemented: Client = own')).toEqual([
-    expect.stringContaining('slot, report'),
-  ])
+describe('a program does not compile if it lacks', () => {
+  const library = libraryOf('0.2.0')
+  testProgram(
+    'a method of `Client`',
+    clientProgram(library, 'export const implemented: Client = own'),
+    [expect.stringContaining('slot, report')],
+  )
+  testProgram(
+    'a method of `WeirNode`',
+    releasedTypesProgram(library, implementing('WeirNode', ['book'])),
+    [expect.stringContaining("'report'")],
+  )
+  const withoutLag = library.replace('  readonly lagMs: number;\n', '')
+  testProgram(
+    'a field of a result',
+    releasedTypesProgram(withoutLag, implementing('WeirNode', ['book', 'report'])),
+    [expect.any(String)],
+  )
 })
