@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { openClient } from '../../support/http/test-servers.ts'
+import { changeLimit } from '../../support/limits/limit-changes.ts'
 import { weir } from '../../support/processes/key-change.ts'
 import { keyOwnedBy } from '../../support/processes/real-cluster.ts'
 import type { RealNode } from '../../support/processes/real-node.ts'
@@ -15,6 +16,7 @@ rules:
   - { name: api, limits: [{ rate: 500/d }, { rate: 1000/year }] }
   - { name: billed, limits: [{ rate: 1000/month }], billing_day: '{descriptor.since}' }
 `
+const ZONED_DAY = '2025-11-20T01:00+01:00[Europe/Berlin]'
 const POLL = { timeout: DEADLINE_MS, interval: 100 }
 
 const missing = releaseMissing()
@@ -79,7 +81,7 @@ describe.each([
       const check = {
         rule: 'billed',
         key: await newKey('billed'),
-        descriptors: { since: '2025-11-20' },
+        descriptors: { since: ZONED_DAY },
       }
       await clientOf(owner).check({ ...check, cost: 20 })
       return clientOf(asked).check({ ...check, cost: 3, usage: true })
@@ -88,6 +90,15 @@ describe.each([
       decidedBy: 'owner',
       usage: [{ used: 23, renews: expect.stringContaining('-20T00:00') }],
     })
+  })
+
+  test('sets a billing day with a zone, which the owner applies', async () => {
+    const target = { rule: 'billed', key: await newKey('billed') }
+    const change = { ...target, limits: [{ rate: '7/month' }], billing_day: ZONED_DAY }
+    await changeLimit(nodeOf(asked), 'POST', '', change)
+    await expect
+      .poll(() => clientOf(owner).check({ ...target, cost: 0, usage: true }), POLL)
+      .toMatchObject({ usage: [{ limit: 7, renews: expect.stringContaining('-20T00:00') }] })
   })
 
   test('writes a backup that the owner restores, and nothing counts twice', async () => {

@@ -12,6 +12,7 @@ const COMMITS = {
   '0.4.0': '826ab46f6f52fdda648b9b13517d2325231284b7',
   '0.5.0': '71a15bb94984ddcde0fb6dd986cd3b21d96c3846',
   '0.6.0': 'e39ee7a88e36ec83c9c7c0e4903f087aa35302ba',
+  '0.7.0': 'fb6100c9dd6a389cfe868c8f1409fcb50bd8417a',
 } as const
 
 export type Release = keyof typeof COMMITS
@@ -19,7 +20,7 @@ export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 
 /** The only release whose nodes run in one cluster with nodes of this build. */
-export const PREVIOUS_RELEASE: Release = '0.6.0'
+export const PREVIOUS_RELEASE: Release = '0.7.0'
 
 const COMMAND = 'dist/bin/main.js'
 
@@ -78,9 +79,9 @@ function build(release: Release, folder: string): void {
     }
     run('tar', '-xf', archive)
     rmSync(archive)
-    run('npm', 'ci', '--no-audit', '--no-fund', '--prefer-offline')
-    // Later releases build their command while they are installed.
-    if (!existsSync(join(unfinished, COMMAND))) run('npm', 'run', 'build')
+    // Its own build would also compile all sources and their types, which the command does not need.
+    run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline')
+    run(process.execPath, 'scripts/bundle.mjs')
     renameSync(unfinished, folder)
   } catch (error) {
     rmSync(unfinished, { recursive: true, force: true })

@@ -18,8 +18,8 @@ import { releasedCommand, releaseMissing } from './released-build.ts'
 async function releasedHistory({ skip }: TestContext): Promise<typeof UsageHistory> {
   const missing = releaseMissing('0.3.0')
   skip(missing !== undefined, missing)
-  const dist = dirname(dirname(releasedCommand('0.3.0')))
-  return (await import(join(dist, 'src/limited-keys/usage/usage-history.js'))).UsageHistory
+  const sources = join(releasedCommand('0.3.0'), '../../../src')
+  return (await import(join(sources, 'limited-keys/usage/usage-history.ts'))).UsageHistory
 }
 
 const STORIES = [
