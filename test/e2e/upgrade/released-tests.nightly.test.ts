@@ -5,5 +5,5 @@ import { runReleasedTests } from './released-tests/run-released-tests.ts'
 test.for(['long vitest'] as const)(
   `this build passes the tests of release ${PREVIOUS_RELEASE} for %s`,
   { timeout: 1_200_000 },
-  runReleasedTests,
+  (runner, context) => runReleasedTests('all', runner, context),
 )

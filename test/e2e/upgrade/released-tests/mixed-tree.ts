@@ -40,8 +40,7 @@ const CLIENT_TESTS = /^clients\/(python\/tests(\/|$)|go\/.*_test\.go$)/
 export function writeMixedTree(folder: string, release: Release, repairs: readonly Repair[]): void {
   const commit = commitOf(release)
   const files = git('ls-tree', '-r', '--name-only', commit)
-  const isProduct = (path: string) => PRODUCT.includes(path.split('/')[0] ?? '')
-  const kept = files.filter((path) => !isProduct(path) || CLIENT_TESTS.test(path))
+  const kept = files.filter((path) => !isProduct(path))
   const archive = join(folder, 'release.tar')
   git('archive', '--output', archive, commit, ...kept)
   execFileSync('tar', ['-xf', archive], { cwd: folder })
@@ -54,6 +53,20 @@ export function writeMixedTree(folder: string, release: Release, repairs: readon
   forwardMovedModules(folder, commit)
   forwardNodeFixtures(folder, files)
   for (const repair of repairs) apply(repair, folder)
+}
+
+/** Whether a mixed tree has the file of this build at this path. */
+export function isOfThisBuild(path: string): boolean {
+  return isProduct(path) || NODE_FIXTURES.some((fixture) => path === `test/support/${fixture}`)
+}
+
+/** The files of a release that this build has edited or removed. */
+export function changedSince(release: Release): string[] {
+  return git('diff', '--name-only', '--no-renames', '--diff-filter=a', commitOf(release))
+}
+
+function isProduct(path: string): boolean {
+  return PRODUCT.includes(path.split('/')[0] ?? '') && !CLIENT_TESTS.test(path)
 }
 
 /** The compiler leaves the output of deleted files, which must not let a test pass. */

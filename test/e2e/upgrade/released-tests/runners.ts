@@ -15,16 +15,22 @@ const VITEST_FOLDERS = ['test/sdk/', 'test/clients/', 'test/protocols/http/']
  */
 const LONG = /(^test\/clients\/.*|\/stores\/.*|\/same-as-alone|\/request-endings)\.slow\.test\.ts$/
 
-/** Runs the short or the long ones among the quick and the slow tests. */
-export async function runVitest(tree: string, length: 'short' | 'long'): Promise<Outcome[]> {
-  const files = VITEST_FOLDERS.flatMap((folder) =>
-    readdirSync(join(tree, folder), { recursive: true, encoding: 'utf8' })
-      .map((path) => folder + path)
-      .filter((path) => /(?<!\.nightly|\.release)\.test\.ts$/.test(path))
-      .filter((path) => LONG.test(path) === (length === 'long')),
-  )
-  if (files.length === 0)
-    throw new Error(`The release has no ${length} tests in ${VITEST_FOLDERS}.`)
+/** The short or the long files among the quick and the slow tests. */
+export function vitestFiles(tree: string, length: 'short' | 'long'): string[] {
+  return VITEST_FOLDERS.flatMap((folder) =>
+    filesIn(tree, folder, /(?<!\.nightly|\.release)\.test\.ts$/),
+  ).filter((path) => LONG.test(path) === (length === 'long'))
+}
+
+/** The paths from the top of the tree. `folder` ends with a slash. */
+export function filesIn(tree: string, folder: string, pattern: RegExp): string[] {
+  return readdirSync(join(tree, folder), { recursive: true, encoding: 'utf8' })
+    .map((path) => folder + path)
+    .filter((path) => pattern.test(path))
+}
+
+/** A file without any result fails. */
+export async function runVitest(tree: string, files: readonly string[]): Promise<Outcome[]> {
   const output = await outputIn(tree, [
     'env',
     'DIST_IS_FRESH=true',
@@ -41,7 +47,10 @@ export async function runVitest(tree: string, length: 'short' | 'long'): Promise
   ])
   const report = join(tree, 'outcomes.json')
   if (!existsSync(report)) throw new Error(`Vitest has written no results:\n${output}`)
-  return JSON.parse(readFileSync(report, 'utf8'))
+  const outcomes: Outcome[] = JSON.parse(readFileSync(report, 'utf8'))
+  const lost = files.filter((file) => !outcomes.some(({ name }) => name.startsWith(file)))
+  const message = 'It has not run.'
+  return [...outcomes, ...lost.map((name): Outcome => ({ name, state: 'failed', message }))]
 }
 
 export async function runPytest(tree: string, release: Release): Promise<Outcome[]> {
