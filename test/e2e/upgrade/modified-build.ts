@@ -8,18 +8,20 @@ const repository = resolve(import.meta.dirname, '../../..')
 const FOLDERS = ['crdt', 'cluster', 'src', 'sim', 'ui', 'scripts'] as const
 const SOURCES = [...FOLDERS, 'package.json', 'LICENSE'] as const
 
-/** The command of a build with one edit, as a later release could have it. */
+/** The command of a build with some edits, as a later release could have it. */
 export class ModifiedBuild {
   readonly #folder = mkdtempSync(join(tmpdir(), 'weir-modified-'))
 
-  /** @throws Error if the edit does not apply any more, or if the result does not build. */
-  constructor(edit: Edit) {
+  /** @throws Error if an edit does not apply any more, or if the result does not build. */
+  constructor(edits: readonly Edit[]) {
     for (const path of SOURCES) {
       cpSync(join(repository, path), join(this.#folder, path), { recursive: true })
     }
     symlinkSync(join(repository, 'node_modules'), join(this.#folder, 'node_modules'), 'dir')
-    const file = join(this.#folder, edit.file)
-    writeFileSync(file, edited(readFileSync(file, 'utf8'), edit))
+    for (const edit of edits) {
+      const file = join(this.#folder, edit.file)
+      writeFileSync(file, edited(readFileSync(file, 'utf8'), edit))
+    }
     execFileSync(process.execPath, ['scripts/bundle.mjs'], { cwd: this.#folder, stdio: 'pipe' })
   }
 

@@ -6,7 +6,7 @@ import { complaintsOf, DEADLINE_MS, MixedCluster } from './mixed-cluster.ts'
 import { releaseMissing } from './released-build.ts'
 
 // No token returns during this test, so its speed does not matter. `npm run upgrade` replaces nodes
-// under load, and measures what they admit.
+// under load, and measures what they admit. The nodes of `features.slow.test.ts` have data directories.
 
 const LIMIT = 4
 const RULES = `version: 1
@@ -14,6 +14,7 @@ rules:
   - { name: bucket, limits: [{ rate: ${LIMIT}/d }] }
   - { name: window, limits: [{ rate: ${LIMIT}/d, algorithm: fixed-window, opens: first-hit }] }
   - { name: override, limits: [{ rate: 1000000/d }] }
+  - { name: fleet, limits: [{ rate: ${LIMIT}/d }], on_partition: fair }
 overrides:
   - { rule: override, key: "*", limits: [{ rate: ${LIMIT}/d }] }
 `
@@ -26,7 +27,7 @@ interface Key {
 }
 
 function keysOf(prefix: string): Key[] {
-  return ['bucket', 'window', 'override'].flatMap((rule) => {
+  return ['bucket', 'window', 'override', 'fleet'].flatMap((rule) => {
     return Array.from({ length: KEYS }, (_, at) => ({ rule, key: `${prefix}-${at}` }))
   })
 }
@@ -57,34 +58,29 @@ async function expectUsedUp(nodes: readonly RealNode[], keys: readonly Key[]): P
   await expect.poll(withTokens, { timeout: DEADLINE_MS }).toEqual([])
 }
 
-test.for([
-  ['with', true],
-  ['without', false],
-] as const)(
-  'what was used stays used in an upgrade and a rollback, %s data directories',
-  { timeout: 600_000 },
-  async ([, keepsData], { skip }) => {
-    const missing = releaseMissing()
-    skip(missing !== undefined, missing)
-    const flagsOf = (name: string) => (name === 'n1' ? ['--capacity', '2'] : [])
-    const cluster = await MixedCluster.start(['old', 'old', 'old'], RULES, keepsData, 0, flagsOf)
-    onTestFinished(() => cluster.end())
-    const used: Key[] = []
-    const useAndCheck = async (prefix: string) => {
-      await cluster.agreeOnRing()
-      const nodes = cluster.running.map(({ node }) => node)
-      const keys = keysOf(prefix)
-      for (const key of keys) await useUp(nodes, key)
-      used.push(...keys)
-      await expectUsedUp(nodes, used)
+test('what was used stays used in an upgrade and a rollback, without data directories', async ({
+  skip,
+}) => {
+  const missing = releaseMissing()
+  skip(missing !== undefined, missing)
+  const flagsOf = (name: string) => (name === 'n1' ? ['--capacity', '2'] : [])
+  const cluster = await MixedCluster.start(['old', 'old', 'old'], RULES, false, 0, flagsOf)
+  onTestFinished(() => cluster.end())
+  const used: Key[] = []
+  const useAndCheck = async (prefix: string) => {
+    await cluster.agreeOnRing()
+    const nodes = cluster.running.map(({ node }) => node)
+    const keys = keysOf(prefix)
+    for (const key of keys) await useUp(nodes, key)
+    used.push(...keys)
+    await expectUsedUp(nodes, used)
+  }
+  await useAndCheck('first')
+  for (const version of ['new', 'old'] as const) {
+    for (const name of cluster.names) {
+      await cluster.replace(name, version)
+      await useAndCheck(`${name}-${version}`)
     }
-    await useAndCheck('first')
-    for (const version of ['new', 'old'] as const) {
-      for (const name of cluster.names) {
-        await cluster.replace(name, version)
-        await useAndCheck(`${name}-${version}`)
-      }
-    }
-    expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
-  },
-)
+  }
+  expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
+}, 600_000)

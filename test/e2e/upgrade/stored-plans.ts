@@ -1,14 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { outputOf } from '../../cli/command-output.ts'
+import { expect, type TestContext } from 'vitest'
 import { openClient } from '../../support/http/test-servers.ts'
 import { changeLimit } from '../../support/limits/limit-changes.ts'
 import { weir } from '../../support/processes/key-change.ts'
 import { endNode, type RealNode } from '../../support/processes/real-node.ts'
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
-import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-build.ts'
+import { type Release, releasedCommand, releaseMissing } from './released-build.ts'
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000]
 /** It is about noon there, so no period ends during the test. The names have the opposite sign. */
@@ -61,44 +60,29 @@ async function sellPlans(node: RealNode): Promise<void> {
   await changeLimit(node, 'POST', '', { ...own, key: 'blocked', limits: [{ rate: '0/s' }] })
 }
 
-test.for(['0.5.0', PREVIOUS_RELEASE] as const)(
-  'the data directory and a backup of release %s have the quota of each customer',
-  {
-    timeout: 600_000,
-  },
-  async (release, { skip }) => {
-    const missing = releaseMissing(release)
-    skip(missing !== undefined, missing)
-    const program = releasedCommand(release)
-    const cluster = await emptyCluster(RULES)
-    const old = await cluster.launch('n1', [], cluster.dataFlags('n1'), program)
-    await sellPlans(old)
-    const expected = await usageAt(old)
-    for (const ofRule of expected)
-      expect(ofRule?.map((usage) => usage?.[0]?.used)).toEqual(CUSTOMERS.map((_, at) => at + 10))
-    const file = join(folderOfTest().folder, 'counts.backup')
-    execFileSync(process.execPath, [program, 'backup', file, '--admin', old.admin])
-    expect(await endNode(old, 'SIGTERM')).toBe(0)
-
-    // n1 opens the directory of the release, and then its own. n2 has only the backup.
-    for (const name of ['n1', 'n1', 'n2']) {
-      const node = await cluster.launch(name, [], cluster.dataFlags(name))
-      if (name === 'n1') expect(await usageAt(node)).toEqual(expected)
-      await weir('restore', file, '--admin', node.admin)
-      expect(await usageAt(node)).toEqual(expected)
-      const answer = await openClient([node.url]).check({ rule: 'billed', key: 'blocked' })
-      expect(answer).toMatchObject({ allowed: false, limit: 0 })
-      expect(await endNode(node, 'SIGTERM')).toBe(0)
-    }
-  },
-)
-
-test('weir invoices names the release of a node that is too old', async ({ skip }) => {
-  const missing = releaseMissing('0.5.0')
+/** The data directory and a backup of the release have the quota of each customer. */
+export async function continueWithPlansOf(release: Release, { skip }: TestContext): Promise<void> {
+  const missing = releaseMissing(release)
   skip(missing !== undefined, missing)
+  const program = releasedCommand(release)
   const cluster = await emptyCluster(RULES)
-  const { url } = await cluster.launch('n1', [], [], releasedCommand('0.5.0'))
-  const list = folderOfTest().write('customers.csv', 'acme\n')
-  const output = await outputOf('invoices', list, '--rule', 'calendar', '--url', url)
-  expect(output.join()).toContain('runs release 0.5.0')
-}, 600_000)
+  const old = await cluster.launch('n1', [], cluster.dataFlags('n1'), program)
+  await sellPlans(old)
+  const expected = await usageAt(old)
+  for (const ofRule of expected)
+    expect(ofRule?.map((usage) => usage?.[0]?.used)).toEqual(CUSTOMERS.map((_, at) => at + 10))
+  const file = join(folderOfTest().folder, 'counts.backup')
+  execFileSync(process.execPath, [program, 'backup', file, '--admin', old.admin])
+  expect(await endNode(old, 'SIGTERM')).toBe(0)
+
+  // n1 opens the directory of the release, and then its own. n2 has only the backup.
+  for (const name of ['n1', 'n1', 'n2']) {
+    const node = await cluster.launch(name, [], cluster.dataFlags(name))
+    if (name === 'n1') expect(await usageAt(node)).toEqual(expected)
+    await weir('restore', file, '--admin', node.admin)
+    expect(await usageAt(node)).toEqual(expected)
+    const answer = await openClient([node.url]).check({ rule: 'billed', key: 'blocked' })
+    expect(answer).toMatchObject({ allowed: false, limit: 0 })
+    expect(await endNode(node, 'SIGTERM')).toBe(0)
+  }
+}
