@@ -102,7 +102,7 @@ export interface OvershootSyncMessage {
   readonly nearKeys: readonly number[]
   readonly farKeys: readonly number[]
 
-  /** Release 0.6 sends none of the following. It has a list only while it is `permitting`, and no levels. */
+  /** Absent: `none`. */
   readonly extent?: ListExtent | undefined
   /** Those of the `nearKeys` that the receiver may still admit, with their levels. */
   readonly busyKeys?: readonly BusyKey[] | undefined

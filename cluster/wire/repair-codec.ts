@@ -13,7 +13,7 @@ import type { FrameReader } from './frame-reader.ts'
 
 /**
  * The messages that travel in frames of the kinds `digest` and `repair`. Those of the hand-over have no
- * kinds of their own, because release 0.6.0 sends and expects them in this form:
+ * kinds of their own, because the previous release sends and expects them in this form:
  *
  *     message               kind     fields
  *     digest                digest   round, one or more blocks, [isPairwise]

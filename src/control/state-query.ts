@@ -41,7 +41,7 @@ export const STATE_QUERY = defineQuery({
 
 /**
  * Waits until these members enforce all limits that they have received. Returns the names of those that
- * do not in time. It asks for their state, because release 0.6.0 answers that question too.
+ * do not in time. A member reports its state only when they are in force.
  */
 export async function waitUntilApplied(
   queries: ClusterQueries,

@@ -87,8 +87,8 @@ export class TrafficHistory {
         refused: refused[index] ?? 0,
         degraded: degraded[index] ?? 0,
         partitioned: partitioned[index] ?? 0,
-        bounded: recent.bounded?.[index] ?? 0,
-        atOnce: recent.atOnce?.[index] ?? 0,
+        bounded: recent.bounded[index] ?? 0,
+        atOnce: recent.atOnce[index] ?? 0,
         overshootBound: overshootBound[index] ?? 0,
       })
     }

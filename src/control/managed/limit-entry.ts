@@ -5,7 +5,6 @@ import { isPattern } from '../../rules/book/override-table.ts'
 import { areTooLongForName } from '../../rules/book/rule-counters.ts'
 import type { LimitSet, RuleDefinition } from '../../rules/definition.ts'
 import type { OverrideShape, RuleShape, RulesShape } from '../../rules/validation/schema.ts'
-import { withoutZoneName } from '../../rules/values/billing-day.ts'
 import { parseExpiry, parseTimestamp } from '../../rules/values/timestamp.ts'
 
 /** A part of a rules file that an operator sets at run time. It is stored and replicated as JSON. */
@@ -79,20 +78,12 @@ export function parseEntry(value: string | null | undefined): LimitEntry | undef
 
 /** Equal limits of a key have equal texts, whatever the order of their properties was. */
 export function entryText(entry: LimitEntry): string {
-  if (!isOfOneKey(entry)) return JSON.stringify(withPlainDay(entry))
+  if (!isOfOneKey(entry)) return JSON.stringify(entry)
   const ofKey = entry as Partial<KeyEntry & HashedKeyEntry>
-  const { rule, key, key_hash, limits, billing_day } = withPlainDay(ofKey)
+  const { rule, key, key_hash, limits, billing_day } = ofKey
   const expires = ofKey.expires && exactTime(ofKey.expires)
-  const afterwards =
-    expires && ofKey.afterwards?.length ? ofKey.afterwards.map(withPlainDay) : undefined
+  const afterwards = expires && ofKey.afterwards?.length ? ofKey.afterwards : undefined
   return JSON.stringify({ rule, key, key_hash, limits, expires, billing_day, afterwards })
-}
-
-/** Members of release 0.6.0 cannot read a billing day with the name of a zone. */
-function withPlainDay<Entry extends object>(entry: Entry): Entry {
-  if (!('billing_day' in entry) || typeof entry.billing_day !== 'string') return entry
-  const day = withoutZoneName(entry.billing_day)
-  return day === entry.billing_day ? entry : { ...entry, billing_day: day }
 }
 
 /** A day becomes the time at which it ends. */

@@ -19,8 +19,7 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
   },
   headers: {
     cause: 'only the owner knows the numbers for their headers',
-    remedy:
-      'add a limit per second or minute with a smaller burst, or set "headers: none"; if nodes of 0.6.0 remain, finish the upgrade',
+    remedy: 'add a limit per second or minute with a smaller burst, or set "headers: none"',
   },
   overflow: {
     cause: 'an owner has too many keys near their limits to list them',
@@ -48,10 +47,7 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
   },
 }
 
-/**
- * Says why rules with `overshoot` still wait for owners. A node does not report this to the others,
- * because the doctor of 0.6.0 would take the advice for a fault.
- */
+/** Says why rules with `overshoot` still wait for owners. */
 export function checkOvershoot({
   overshootForwards = [],
 }: NodeStatus): Omit<DoctorResult, 'check'> {

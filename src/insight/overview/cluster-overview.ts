@@ -3,14 +3,7 @@ import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
-import {
-  isCount,
-  isText,
-  listOf,
-  optional,
-  orNull,
-  withFields,
-} from '../../runtime/cluster/node-reports.ts'
+import { isCount, isText, listOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
 import type { MemberStatus } from '../../runtime/node-api.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
@@ -58,8 +51,8 @@ const hasColumns = withFields<AnswersPerSecond>({
   degraded: listOf(isCount),
   partitioned: listOf(isCount),
   overshootBound: listOf(isCount),
-  bounded: optional(listOf(isCount)),
-  atOnce: optional(listOf(isCount)),
+  bounded: listOf(isCount),
+  atOnce: listOf(isCount),
 })
 
 /** Each column has one number for each second, so all have the same length. */
@@ -67,7 +60,7 @@ function isAnswersPerSecond(value: unknown): boolean {
   if (!hasColumns(value) || value.answers.length >= RECENT_SECONDS_MAX) return false
   const { answers, refused, degraded, partitioned, overshootBound, bounded, atOnce } = value
   const others = [refused, degraded, partitioned, overshootBound, bounded, atOnce]
-  return others.every((column) => column === undefined || column.length === answers.length)
+  return others.every((column) => column.length === answers.length)
 }
 
 /** The question is the number of recent seconds that a report contains. */
@@ -141,14 +134,22 @@ export class ClusterOverview {
 
 /** What the live page shows of a report: only the fields that this release knows. */
 function shownReport({ lagMs, partition, admin, recent }: OverviewReport): OverviewReport {
-  const { lastSecond, answers, refused, degraded, partitioned, overshootBound } = recent
-  const { bounded, atOnce } = recent
-  const ofOvershoot = bounded && atOnce && { bounded, atOnce }
+  const { lastSecond, answers, refused, degraded, partitioned } = recent
+  const { overshootBound, bounded, atOnce } = recent
   return {
     lagMs,
     partition: { reached: partition.reached, members: partition.members },
     admin: admin !== null && admin.length <= ADMIN_LENGTH_MAX ? admin : null,
-    recent: { lastSecond, answers, refused, degraded, partitioned, overshootBound, ...ofOvershoot },
+    recent: {
+      lastSecond,
+      answers,
+      refused,
+      degraded,
+      partitioned,
+      overshootBound,
+      bounded,
+      atOnce,
+    },
   }
 }
 

@@ -49,12 +49,6 @@ export function parseBillingDay(text: string): number | undefined {
   return parts[2] === '-' ? clockMs + offsetMs : clockMs - offsetMs
 }
 
-/** The same day without a suffix such as `[Europe/Berlin]`. Its offset determines the time. */
-export function withoutZoneName(text: string): string {
-  const hasName = text.includes('[') && DATE_AND_TIME.test(text.trim())
-  return hasName ? text.slice(0, text.indexOf('[')) : text
-}
-
 /**
  * Whether `parseBillingDay` has taken a time such as `202601170930` for milliseconds of 1976. A check
  * with it is rejected. Files and stored limits get a warning, because release 0.5.0 accepts them.

@@ -105,7 +105,7 @@ function isProvisional(result: CounterResult, { cost, maxWaitMs }: BackendCheck)
  * Whether the deciding node had a slot in time, but did not reserve it, because members had just
  * become unreachable: see `Modifiers.isUnsure`.
  *
- * This refusal has no reason of its own, because reasons are public and nodes of release 0.6.0 know
+ * This refusal has no reason of its own, because reasons are public and the previous release knows
  * no other. It is sent as `partition_share` with a wait of exactly `UNSURE_RETRY_MS`. An ordinary
  * refusal can have the same two values by chance. Asking again is then harmless: a refusal takes
  * nothing, and the check is repeated just when its tokens are due.

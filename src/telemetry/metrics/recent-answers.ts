@@ -16,10 +16,10 @@ export interface AnswersPerSecond {
   readonly partitioned: readonly number[]
   /** The largest bound of the overshoot, in tokens. */
   readonly overshootBound: readonly number[]
-  /** Answers within the `overshoot` of their rule. Nodes of 0.6.0 lack this list and the next. */
-  readonly bounded?: readonly number[]
+  /** Answers within the `overshoot` of their rule. */
+  readonly bounded: readonly number[]
   /** Bounded answers that have waited for no other node. */
-  readonly atOnce?: readonly number[]
+  readonly atOnce: readonly number[]
 }
 
 /** The figures of one second, plus the requests that were refused because of overload. */

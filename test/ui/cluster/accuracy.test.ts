@@ -26,13 +26,13 @@ test('answers that may exceed a limit are counted, whatever the reason is', () =
   expect(accuracyOf({ ...EXACT, answers: 0 }).share).toBe('–')
 })
 
-test('bounded answers show their bound and the share at once, also beside a node of 0.6.0', () => {
-  const old = recent(10, [100])
-  const current = { ...old, bounded: [80], atOnce: [60], overshootBound: [11] }
+test('bounded answers show their bound and the share at once', () => {
+  const exact = recent(10, [100])
+  const bounded = { ...exact, bounded: [80], atOnce: [60], overshootBound: [11] }
   const report = { lagMs: 0, partition: { reached: 2, members: 2 }, admin: null }
   const history = new TrafficHistory()
   history.add(
-    [old, current].map((one, at) => ({ id: `${at}`, report: { ...report, recent: one } })),
+    [exact, bounded].map((one, at) => ({ id: `${at}`, report: { ...report, recent: one } })),
   )
   expect(accuracyOf(history.last(60).reduce(sum))).toEqual({
     hasFault: false,

@@ -31,5 +31,5 @@ export function overview(members: readonly OverviewMember[], ring: readonly numb
 export function recent(lastSecond: number, answers: readonly number[]): AnswersPerSecond {
   const none = answers.map(() => 0)
   const others = { refused: none, degraded: none, partitioned: none, overshootBound: none }
-  return { lastSecond, answers, ...others }
+  return { lastSecond, answers, ...others, bounded: none, atOnce: none }
 }

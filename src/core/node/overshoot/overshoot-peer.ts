@@ -87,11 +87,7 @@ export class OvershootPeer {
   }
 
   get extent(): ListExtent {
-    return this.#received?.extent ?? (this.#received?.stage === 'permitting' ? 'all' : 'none')
-  }
-
-  get tellsLevels(): boolean {
-    return this.#received?.extent !== undefined
+    return this.#received?.extent ?? 'none'
   }
 
   /** `sentMs` is by this node's clock. */

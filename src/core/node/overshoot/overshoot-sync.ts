@@ -326,7 +326,7 @@ export class OvershootSync {
   #onLeftRing(id: NodeId, nowMs: number): void {
     const peer = this.#peers.get(id)
     const { mode, self } = this.#replica.membership
-    const isListUsable = peer?.hasLeft && peer.tellsLevels && peer.extent !== 'none'
+    const isListUsable = peer?.hasLeft && peer.extent !== 'none'
     if (isListUsable && mode.isLarge && self.state === 'active')
       this.formerLists.add(id, peer, this.epochs.present, nowMs)
     peer?.onLeftRing(this.epochs.present)

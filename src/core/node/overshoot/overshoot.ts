@@ -141,7 +141,6 @@ export class Overshoot {
     if (peer === undefined || peer.extent === 'none') return 'change'
     const cap = capOf(check, peer, sync.epochs, membership) ?? this.#capByFormerOwner(check, peer)
     if (cap === undefined || !replica.canDecide(nowMs, key.hi)) return 'change'
-    if (source === 'list' && !peer.tellsLevels) return 'headers'
 
     const listing = peer.listings.get(id)
     if (listing === 'near' || this.lister.rumours.isListedAfter(id, peer.heardMs))
