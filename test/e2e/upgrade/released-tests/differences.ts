@@ -25,8 +25,8 @@ export const REPAIRS: readonly Repair[] = []
 
 /** A complete run in which fewer tests pass has lost files. */
 export const PASSED_MIN: Readonly<Record<Runner, number>> = {
-  vitest: 1_520,
-  'long vitest': 461,
-  pytest: 630,
-  'go test': 57,
+  vitest: 1_585,
+  'long vitest': 685,
+  pytest: 650,
+  'go test': 63,
 }
