@@ -2,7 +2,7 @@ import type { MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { EntryWrite } from './entries/entry.ts'
 import type { Evidence } from './membership/evidence/evidence.ts'
-import type { MemberState, TraceContext, Verdict } from './message.ts'
+import type { MemberState, Objection, TraceContext, Verdict } from './message.ts'
 
 /**
  * Every cluster event that matters for metrics, logs or checks. The core emits one stream of
@@ -49,6 +49,20 @@ export type ClusterEvent =
       readonly type: 'peer_incompatible'
       readonly peer: NodeId
       readonly release: string | undefined
+    }
+  /** This node does not take a linked peer as a member (`own`), or the reverse (`theirs`). */
+  | {
+      readonly type: 'peer_refused'
+      readonly peer: NodeId
+      readonly name: string
+      readonly own: Objection | undefined
+      readonly theirs: Objection | undefined
+    }
+  /** The cluster has refused this node for a while, or no longer does. See `Refusals`. */
+  | {
+      readonly type: 'node_refused'
+      readonly isRefused: boolean
+      readonly addresses: readonly string[]
     }
   | { readonly type: 'rumour_refuted'; readonly refutation: number }
   | { readonly type: 'identity_conflict'; readonly incarnation: number }

@@ -13,6 +13,7 @@ import { isAccusation, isRingState } from './membership/member-record.ts'
 import type { Membership } from './membership/membership.ts'
 import type { MembershipSync } from './membership/membership-sync.ts'
 import type { PeerMetadataTable } from './membership/peer-metadata.ts'
+import type { Refusals } from './membership/refusals.ts'
 import type {
   ForwardMessage,
   GossipMessage,
@@ -46,6 +47,7 @@ export interface MessageHandlerDependencies {
   readonly handOverReceiver: HandOverReceiver
   readonly keyFetch: KeyFetch
   readonly membershipSync: MembershipSync
+  readonly refusals: Refusals
   readonly ownershipTransfer: OwnershipTransfer
   readonly requestRouter: RequestRouter
   readonly heartbeats: Heartbeats
@@ -76,6 +78,7 @@ export class MessageHandler {
   readonly #handOverReceiver: HandOverReceiver
   readonly #keyFetch: KeyFetch
   readonly #membershipSync: MembershipSync
+  readonly #refusals: Refusals
   readonly #ownershipTransfer: OwnershipTransfer
   readonly #requestRouter: RequestRouter
   readonly #heartbeats: Heartbeats
@@ -98,6 +101,7 @@ export class MessageHandler {
     this.#handOverReceiver = dependencies.handOverReceiver
     this.#keyFetch = dependencies.keyFetch
     this.#membershipSync = dependencies.membershipSync
+    this.#refusals = dependencies.refusals
     this.#ownershipTransfer = dependencies.ownershipTransfer
     this.#requestRouter = dependencies.requestRouter
     this.#heartbeats = dependencies.heartbeats
@@ -115,8 +119,10 @@ export class MessageHandler {
 
   handle(from: NodeId, message: Message, nowMs: number): void {
     if (message.type !== 'settings' && this.#peerMetadata.placesKeysDifferently(from)) {
-      const members = 'members' in message ? message.members : []
-      for (const { id, state } of members) if (id === from) this.#peerMetadata.setState(id, state)
+      const record = 'members' in message && message.members.find(({ id }) => id === from)
+      if (!record) return
+      this.#peerMetadata.setState(from, record.state)
+      this.#refusals.onIncompatiblePeer(record)
       return
     }
     switch (message.type) {
@@ -193,7 +199,10 @@ export class MessageHandler {
 
   #onHeartbeat(from: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
     this.#heartbeats.onHeartbeat(from, heartbeat, nowMs)
-    this.#recordHeartbeat(from, this.#membership.record(from), heartbeat, nowMs)
+    const known = this.#membership.record(from)
+    if (known !== undefined && heartbeat.incarnation < known.incarnation)
+      this.#refusals.onOutdatedPeer(known)
+    this.#recordHeartbeat(from, known, heartbeat, nowMs)
     // A running sync may have started before the loss. Start another one when it is complete.
     if (!this.#antiEntropy.isSynced(from)) return
     if (this.#heartbeats.hasLostGossip(from, heartbeat, nowMs))
@@ -225,12 +234,27 @@ export class MessageHandler {
   #onMembershipSync(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
     this.#mergeMembers(from, sync.members, nowMs)
     this.#mergeAbsences(from, sync, nowMs)
+    this.#followRefusal(from, sync, nowMs)
+    // The message is no sign of life of the later process.
+    if (this.#refusals.peers.get(from)?.own?.reason === 'identity') return
     this.#membership.recordContact(from, nowMs)
     if (this.#membership.mode.isLarge && this.#membership.record(from)?.state === 'dead')
       this.#membershipSync.onReturn(from, nowMs)
     if (sync.view === this.#membership.placement.view) return
     if (sync.view === EMPTY_RING_VIEW) this.#membershipSync.onNewPeer(from, nowMs)
     else this.#membershipSync.onViewMismatch(from, nowMs)
+  }
+
+  #followRefusal(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
+    const before = this.#refusals.peers.get(from)
+    this.#refusals.onSync(from, sync, nowMs)
+    const after = this.#refusals.peers.get(from)
+    const hasEnded = before !== undefined && after === undefined
+    if (hasEnded || before?.own?.reason !== after?.own?.reason)
+      this.#membershipSync.onRefusalChanged(from, nowMs)
+    else if (sync.objection !== undefined) this.#membershipSync.onObjection(from, nowMs)
+    // The counts that came with the link may have been in the future then.
+    if (hasEnded) this.#antiEntropy.startSync(from, nowMs)
   }
 
   #mergeAbsences(from: NodeId, { members, absences }: MembershipSyncMessage, nowMs: number): void {

@@ -137,6 +137,22 @@ export interface MembershipSyncMessage {
   readonly members: readonly MemberRecord[]
   /** For those of the members that are suspect or dead. */
   readonly absences?: readonly Absence[] | undefined
+  /** In each such message for as long as the sender refuses the receiver. */
+  readonly objection?: Objection | undefined
+}
+
+/** Why a node does not form a cluster with a linked peer. */
+export interface Objection {
+  /**
+   * - `clock`: the peer, or one of its members, has started in the future.
+   * - `identity`: a later incarnation of the peer is known.
+   * - `full`: there is no room for another member.
+   *
+   * Later releases may send other reasons.
+   */
+  readonly reason: string
+  /** For `clock`: how far in the future. */
+  readonly aheadMs?: number | undefined
 }
 
 /** The actions that have a number on the wire. */

@@ -1,6 +1,7 @@
 import type { NodeId } from '../crdt/node-id.ts'
 import type { CopiesWanted } from './membership/cluster-mode.ts'
 import type { EvidenceOptions } from './membership/evidence/evidence-rules.ts'
+import type { RefusalsOptions } from './membership/refusals.ts'
 import type { SeedContactOptions } from './membership/seed-contact.ts'
 import type { NodeDescription } from './message.ts'
 import type { Random } from './random.ts'
@@ -21,7 +22,7 @@ export interface ReplicaDependencies {
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
 }
 
-export interface ReplicaOptions extends SeedContactOptions, EvidenceOptions {
+export interface ReplicaOptions extends SeedContactOptions, RefusalsOptions, EvidenceOptions {
   readonly gossipIntervalMs: number
   /** How long a forwarded check waits for its answer. */
   readonly forwardTimeoutMs: number

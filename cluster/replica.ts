@@ -13,13 +13,13 @@ import { KeyFetch } from './hand-over/key-fetch.ts'
 import { handsOverAll } from './hand-over/peers-of-leaver.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
-import { ClusterMode } from './membership/cluster-mode.ts'
-import { EvidenceRules } from './membership/evidence/evidence-rules.ts'
+import { createMembership } from './membership/create-membership.ts'
 import { EvidenceSources } from './membership/evidence/evidence-sources.ts'
 import { JoinBarrier } from './membership/join-barrier.ts'
-import { Membership } from './membership/membership.ts'
+import type { Membership } from './membership/membership.ts'
 import { MembershipSync } from './membership/membership-sync.ts'
 import { PeerMetadataTable } from './membership/peer-metadata.ts'
+import { Refusals } from './membership/refusals.ts'
 import { SeedContact } from './membership/seed-contact.ts'
 import type { MemberRecord, Message } from './message.ts'
 import { MessageHandler } from './message-handler.ts'
@@ -63,6 +63,7 @@ export class Replica {
   readonly membership: Membership
   readonly reachability: Reachability
   readonly seedContact: SeedContact
+  readonly refusals: Refusals
   readonly regions: Regions
   readonly clockOffsets = new ClockOffsets()
   readonly peerMetadata: PeerMetadataTable
@@ -114,12 +115,13 @@ export class Replica {
     const membership = createMembership(self, dependencies, options, nowMs)
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
+    this.refusals = new Refusals(membership, outbox, options, nowMs)
     const suspectsSplit = (atMs: number) => this.#forwarder.suspectsSplit(atMs)
     this.replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
-    this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs)
+    this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, this.refusals)
     this.evidenceSources = new EvidenceSources(membership, this.#membershipSync)
     this.lostCopies = new LostCopies(membership, this.replicaSets)
     this.#heartbeats = new Heartbeats(
@@ -206,6 +208,7 @@ export class Replica {
     return new MessageHandler({
       membership: this.membership,
       membershipSync: this.#membershipSync,
+      refusals: this.refusals,
       heartbeats: this.#heartbeats,
       clockOffsets: this.clockOffsets,
       peerMetadata: this.peerMetadata,
@@ -232,6 +235,7 @@ export class Replica {
     return [
       this.clockOffsets,
       this.membership,
+      this.refusals,
       this.replicaSets.zones,
       this.lostCopies,
       this.handOver,
@@ -373,6 +377,7 @@ export class Replica {
     this.#recordActivity(nowMs)
     this.budget.startTick(nowMs)
     this.seedContact.tick()
+    this.refusals.tick(nowMs)
     this.#completeJoin(nowMs)
     this.#forwarder.isInLargeCluster = this.membership.mode.isLarge
     this.#requestRouter.tick(nowMs)
@@ -537,6 +542,11 @@ export class Replica {
 
   #completeJoin(nowMs: number): void {
     if (this.membership.self.state !== 'joining') return
+    // As a member of its own ring only, it would decide keys that its peers decide, too.
+    if (this.refusals.isRefusedOnLinks) {
+      this.#joinBarrier.restart(nowMs)
+      return
+    }
     const ready = this.#joinBarrier.isComplete(
       this.membership.otherActiveMembers(),
       (peer) => this.membership.isLinked(peer) && this.#antiEntropy.wasSynced(peer),
@@ -581,19 +591,4 @@ export class Replica {
     if (this.membership.mode.isLarge) this.membership.compensateStall(lateMs, nowMs)
     else if (stallMs >= this.#gossipIntervalMs) this.membership.compensateStall(stallMs, nowMs)
   }
-}
-
-function createMembership(
-  self: MemberRecord,
-  { state, hasStrictRule }: ReplicaDependencies,
-  options: ReplicaOptions,
-  nowMs: number,
-): Membership {
-  const { copies, description, gossipIntervalMs, forgetAfterMs } = options
-  const hasRegions = description?.region !== undefined
-  return new Membership(self, gossipIntervalMs, nowMs, {
-    forgetAfterMs,
-    mode: new ClusterMode({ copies, hasRegions, hasLocalMode: () => state.localMode.hasRules }),
-    evidenceRules: new EvidenceRules(options, hasStrictRule),
-  })
 }

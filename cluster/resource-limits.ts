@@ -269,6 +269,10 @@ export const JOIN_TIMEOUT_MS = 3_000
  * failed dial before that pause and the handshake after it take up to a second each.
  */
 export const SEED_JOIN_TIMEOUT_MS = 8_000
+/** A node in service is refused after this time. Lower: peers that all restart could make it unready. */
+export const REFUSAL_MS = 5_000
+/** The reason why a node refuses a peer. */
+export const OBJECTION_REASON_BYTES_MAX = 32
 /** Maximum time that a joining node waits while it still receives the counts of its keys. */
 export const JOIN_MS_MAX = 60_000
 /** It waits this much longer for each further member. A pod with 50m needs half of that for a link. */

@@ -18,6 +18,7 @@ import { createLibp2p } from 'libp2p'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { MEMBER_ADDRESSES_MAX, MEMBERS_MAX } from '../resource-limits.ts'
 import { forgetDepartedPeers } from './departed-peers.ts'
+import { reportAnswers } from './discovery/refused-links.ts'
 import { createGossipsub, type GossipOptions } from './gossipsub.ts'
 import { SharedPort } from './link/shared-port.ts'
 import {
@@ -75,7 +76,10 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
     // If a configured address cannot be listened on, starting must fail. Otherwise peers could not
     // reach the node.
     transportManager: { faultTolerance: FaultTolerance.FATAL_ALL },
-    transports: [(components) => sharedPort.share(tcp({ listenOpts: EXCLUSIVE_PORT })(components))],
+    transports: [
+      (components) =>
+        reportAnswers(sharedPort.share(tcp({ listenOpts: EXCLUSIVE_PORT })(components))),
+    ],
     connectionEncrypters: [noise()],
     streamMuxers: [
       yamux({

@@ -65,6 +65,8 @@ export const REDIAL_MS_MAX = 5_000
  * second. More: a split causes more work. Fewer: nodes notice its end later.
  */
 export const REDIALS_PER_S = 1
+/** An address that is no longer dialled counts as refusing links for this long. Several redials fit in. */
+export const REFUSED_LINK_MS = 20_000
 export const RATIONED_TARGETS_MIN = 5
 /**
  * A node that has lost `RATIONED_TARGETS_MIN` links pauses after each handshake, this many times as long as

@@ -18,6 +18,7 @@ import {
 } from './discovery/peer-address.ts'
 import { RedialLoop } from './discovery/redial-loop.ts'
 import { RefusalCheck } from './discovery/refusal-check.ts'
+import { RefusedLinks } from './discovery/refused-links.ts'
 import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
@@ -296,8 +297,9 @@ class Libp2pAdapter implements Libp2pTransport {
     const nameResolver = createNameResolver(options.nameServers)
     const ownAddresses = () => this.addresses
     const refusalCheck = new RefusalCheck({ ownAddresses, nameResolver, onFault })
+    const refusedLinks = new RefusedLinks(this.#links)
     this.#dialler = new Dialler(
-      { node, directLinks: this.#directLinks, nameResolver, refusalCheck, onFault },
+      { node, directLinks: this.#directLinks, nameResolver, refusalCheck, refusedLinks, onFault },
       options.dialTimeoutMs,
     )
     this.#redialLoop = new RedialLoop((thrown) => {
@@ -398,6 +400,10 @@ class Libp2pAdapter implements Libp2pTransport {
     // The seeds are added when a listener is attached.
     if (this.#listener === undefined) return this.#initialSeeds.length
     return this.#seeds.countUnreached(isMember)
+  }
+
+  listRefusedLinks(): readonly string[] {
+    return this.#dialler.refusedLinks.list(performance.now())
   }
 
   addPeer(peer: NodeId, addresses: readonly string[]): void {
@@ -531,6 +537,7 @@ class Libp2pAdapter implements Libp2pTransport {
 
   #onLinkUp(peer: NodeId, version: number): void {
     this.#lostPeers.delete(peer)
+    this.#dialler.refusedLinks.onLinkUp(peer)
     this.#notify((listener) => listener.onLinkUp(peer, version))
     this.#redialLoop.onConnected(peer)
     this.#overlay.onLinkChange()

@@ -44,10 +44,10 @@ export class ClockOffsets {
     return window && Math.max(window.offsetMsMax, window.previousOffsetMsMax)
   }
 
-  /** Whether at least half of the peers' clocks are ahead of this node's by about `byMs`. */
+  /** Whether at least half of the peers' clocks are ahead of this node's by about `byMs`; negative: behind. */
   areAhead(byMs: number): boolean {
     const peers = [...this.#windows.keys()]
-    const ahead = peers.filter((peer) => (this.offsetMs(peer) ?? 0) > byMs / 2)
+    const ahead = peers.filter((peer) => (this.offsetMs(peer) ?? 0) / byMs > 1 / 2)
     return ahead.length > 0 && ahead.length * 2 >= peers.length
   }
 

@@ -52,6 +52,12 @@ export class JoinBarrier {
     this.#firstLinkMs ??= nowMs
   }
 
+  /** Peers refuse this node. The wait for their counts begins when that ends. */
+  restart(nowMs: number): void {
+    this.#firstLinkMs = nowMs
+    this.#progressMs = nowMs
+  }
+
   /**
    * This node was stalled, for example while it read a snapshot, and could neither find others
    * nor read their answers meanwhile.

@@ -10,6 +10,7 @@ import {
 } from '../resource-limits.ts'
 import type { Absence } from './absence.ts'
 import type { Membership } from './membership.ts'
+import type { Refusals } from './refusals.ts'
 
 /**
  * Sends all members to a peer on the stream, when a link opens and when the peer acts on another
@@ -28,13 +29,21 @@ export class MembershipSync {
   readonly #membership: Membership
   readonly #outbox: Outbox
   readonly #intervalMs: number
+  readonly #refusals: Pick<Refusals, 'peers'>
   readonly #lastSyncMs = new Map<NodeId, number>()
   /** When each peer has last got single records. */
   readonly #lastNoticeMs = new Map<NodeId, number>()
   #budget = { untilMs: Number.NEGATIVE_INFINITY, syncs: 0 }
   #questions = { nextMs: 0, count: 0 }
+  #nextObjectionsMs = 0
 
-  constructor(membership: Membership, outbox: Outbox, intervalMs: number) {
+  constructor(
+    membership: Membership,
+    outbox: Outbox,
+    intervalMs: number,
+    refusals: Pick<Refusals, 'peers'>,
+  ) {
+    this.#refusals = refusals
     this.#membership = membership
     this.#outbox = outbox
     this.#intervalMs = intervalMs
@@ -57,8 +66,32 @@ export class MembershipSync {
     return ids.flatMap((id) => this.#membership.record(id) ?? [])
   }
 
-  /** No view shows the dead members that may be alive. So the peers get some of them in turn. */
   tick(nowMs: number): void {
+    this.#repeatObjections(nowMs)
+    this.#askAboutDead(nowMs)
+  }
+
+  /** A refused peer gets this instead of heartbeats. It answers with its record, which may be acceptable by then. */
+  #repeatObjections(nowMs: number): void {
+    if (nowMs < this.#nextObjectionsMs) return
+    this.#nextObjectionsMs = nowMs + this.#intervalMs
+    for (const [peer, { own }] of this.#refusals.peers) if (own) this.#send(peer, [], nowMs)
+  }
+
+  /** The peer refuses this node. */
+  onObjection(peer: NodeId, nowMs: number): void {
+    if (this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) this.#send(peer, [], nowMs)
+  }
+
+  /** This node has begun or ceased to refuse the peer, or the peer has ceased. */
+  onRefusalChanged(peer: NodeId, nowMs: number): void {
+    this.#lastSyncMs.delete(peer)
+    if (this.#refusals.peers.get(peer)?.own) this.#send(peer, [], nowMs)
+    else this.#sendAllMembers(peer, nowMs)
+  }
+
+  /** No view shows the dead members that may be alive. So the peers get some of them in turn. */
+  #askAboutDead(nowMs: number): void {
     const membership = this.#membership
     const unreachable = membership.unreachable(nowMs)
     const { nextMs, count } = this.#questions
@@ -147,6 +180,7 @@ export class MembershipSync {
 
   #send(peer: NodeId, others: readonly MemberRecord[], nowMs: number): void {
     const { self, placement } = this.#membership
+    const objection = this.#refusals.peers.get(peer)?.own
     for (let at = 0; at === 0 || at < others.length; at += FRAME_MEMBERS_MAX - 1) {
       const some = others.slice(at, at + FRAME_MEMBERS_MAX - 1)
       const absences = some.flatMap(({ id }) => this.#membership.absence(id, nowMs) ?? [])
@@ -155,6 +189,7 @@ export class MembershipSync {
         view: placement.view,
         members: [self, ...some],
         ...(absences.length > 0 && { absences }),
+        ...(objection && { objection }),
       })
     }
   }

@@ -21,6 +21,7 @@ import {
   MESSAGE_RULES_MAX,
   NODE_ID_BYTES_MAX,
   NODE_NAME_BYTES_MAX,
+  OBJECTION_REASON_BYTES_MAX,
   REFUTATION_MAX,
   WEIGHT_TABLES_MAX,
 } from '../resource-limits.ts'
@@ -181,11 +182,13 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       const head = [version, kind, incarnation, sequence, sentMs, view]
       return [...head, members.map(encodeMember), encodeCounts(counts, sender), ...more]
     }
-    case 'membership-sync':
-      return withOptionalField(
-        [version, kind, message.view, message.members.map(encodeMember)],
-        message.absences?.map(encodeAbsence) ?? [],
-      )
+    case 'membership-sync': {
+      const { view, members, absences = [], objection } = message
+      const head = [version, kind, view, members.map(encodeMember)]
+      if (objection === undefined) return withOptionalField(head, absences.map(encodeAbsence))
+      const missing = absences.length > 0 ? absences.map(encodeAbsence) : null
+      return [...head, missing, objection.reason, objection.aheadMs ?? null]
+    }
     case 'forward':
       return encodeForward(message, sender, version, kind)
     case 'reply': {
@@ -311,6 +314,10 @@ function decodeFields(
         view: frame.uint32(),
         members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
         absences: frame.optional((item) => item.list(FRAME_MEMBERS_MAX, decodeAbsence)),
+        objection: frame.optional((item) => ({
+          reason: item.string(OBJECTION_REASON_BYTES_MAX),
+          aheadMs: item.optional((field) => field.uint()),
+        })),
       }
     case 'forward':
       return decodeForward(frame, decodeSenderCounts)

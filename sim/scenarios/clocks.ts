@@ -51,14 +51,17 @@ const clockBack: Scenario = {
   })),
 }
 
-/** The owner starts with a clock that is ten seconds behind, which is then corrected. */
+/**
+ * The owner starts with a clock that is three seconds behind, which is then corrected. With a larger
+ * error, it would still refuse its peers when the load begins, and not be ready.
+ */
 const correctedClock: Scenario = {
   name: 'clock-corrected',
-  description: "the owner's clock is 10 s behind at its start, and corrected later",
+  description: "the owner's clock is 3 s behind at its start, and corrected later",
   setting: threeNodes,
   formula: 'B: within the missing time the bucket is refilled',
   bound: () => B,
-  experiment: withOwnerClock(-10_000, 0, { type: 'clock-step', byMs: 10_000 }),
+  experiment: withOwnerClock(-3_000, 0, { type: 'clock-step', byMs: 3_000 }),
 }
 
 /** Slices are numbered by wall-clock time, and wall clocks differ. */

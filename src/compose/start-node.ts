@@ -1,18 +1,17 @@
 import { setImmediate } from 'node:timers/promises'
-import { pino } from 'pino'
+import { type Logger, pino } from 'pino'
 import { KEYS_MAX } from '../base/options/assert-node-options.ts'
 import { describeUnsupportedRuntime } from '../base/runtime.ts'
 import { openControl } from '../control/open-control.ts'
 import { readFirstRules } from '../control/reload/rules-reloader.ts'
 import { openInsight } from '../insight/open-insight.ts'
-import type { Listeners } from '../protocols/listeners.ts'
 import { openProtocols } from '../protocols/open-protocols.ts'
 import { type CredentialFiles, Credentials } from '../protocols/server/auth/credentials.ts'
 import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
 import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
-import { openNetwork } from '../runtime/cluster/open-network.ts'
+import { type Network, openNetwork } from '../runtime/cluster/open-network.ts'
 import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
@@ -21,6 +20,7 @@ import { optimiseLaterInFleets } from '../runtime/timing/optimiser.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
+import { NodeRuns, type Run } from './node-runs.ts'
 import { toWeirNode } from './to-weir-node.ts'
 import type { UsageNode } from './weir-node.ts'
 
@@ -31,38 +31,54 @@ const HAND_OVER_INCOMPLETE =
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
   options: NodeOptions,
-  beforeJoin: (node: UsageNode, listeners: Listeners) => void | Promise<void>,
+  beforeJoin: (node: UsageNode, listeners: Pick<NodeRuns, 'listen'>) => void | Promise<void>,
   hasOwnProcess = false,
 ): Promise<UsageNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)
-  const opened = new OpenComponents()
-  const { node, listeners, start } = await composeNode(options, hasOwnProcess, opened).catch(
-    async (error) => {
-      await opened.close()
-      throw error
-    },
+  const log = options.log ?? pino({ level: 'silent' })
+  const first = await openRun({ ...options, log }, hasOwnProcess, () =>
+    openNetwork(options.cluster, log),
   )
+  const runs = new NodeRuns(first, log)
+  runs.isPinned = options.clock !== undefined
+  const node = toWeirNode(runs)
   try {
-    await beforeJoin(node, listeners)
+    await beforeJoin(node, runs)
   } catch (error) {
     await node.close()
     throw error
   }
   loneNodeWarning.examine(options)
-  start()
+  runs.start()
   return node
 }
 
-/** Opens the wings from the lowest to the highest. Each one gets only what is opened before it. */
-async function composeNode(
-  options: NodeOptions,
+type RunOptions = NodeOptions & { readonly log: Logger }
+
+async function openRun(
+  options: RunOptions,
   hasOwnProcess: boolean,
+  openPeerPort: () => Promise<Network>,
+): Promise<Run> {
+  const opened = new OpenComponents()
+  try {
+    return await composeRun(options, hasOwnProcess, openPeerPort, opened)
+  } catch (error) {
+    await opened.close()
+    throw error
+  }
+}
+
+/** Opens the wings from the lowest to the highest. Each one gets only what is opened before it. */
+async function composeRun(
+  options: RunOptions,
+  hasOwnProcess: boolean,
+  openPeerPort: () => Promise<Network>,
   opened: OpenComponents,
-): Promise<{ node: UsageNode; listeners: Listeners; start: () => void }> {
-  const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode } = options
-  const log = options.log ?? pino({ level: 'silent' })
+): Promise<Run> {
+  const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode, log } = options
   const cluster = options.cluster || {}
   const joinsCluster = (cluster.seeds ?? []).length > 0
 
@@ -74,7 +90,7 @@ async function composeNode(
   const credentials = opened.add(await Credentials.read(credentialFiles(options), log))
 
   // The core, and what gives it time and sockets.
-  const network = opened.add(await openNetwork(options.cluster, log))
+  const network = opened.add(await openPeerPort())
   const { transport, hashSecrets, reservationIds, joinProblems } = network
   const nowMs = Math.floor(clock.nowMs())
   const { hashKey } = hashSecrets
@@ -150,19 +166,9 @@ async function composeNode(
     await Promise.all([credentials.renew(), keyring?.reload()])
   }
   const peerAddresses = transport?.addresses ?? []
-  return {
-    node: toWeirNode({
-      checks,
-      runtime,
-      control,
-      listeners,
-      renewCredentials,
-      peerAddresses,
-      close,
-    }),
-    listeners,
-    start: () => driver.start(),
-  }
+  const openNext = () =>
+    openRun({ ...options, rules: control.reloader.source }, hasOwnProcess, network.openAgain)
+  return { checks, runtime, control, listeners, renewCredentials, peerAddresses, close, openNext }
 }
 
 function credentialFiles(options: NodeOptions): CredentialFiles {

@@ -69,6 +69,7 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
       isLookupPending: () => transport?.isLookupPending === true,
       isSeed: () => transport?.isSeed === true,
       countUnreachedSeeds: transport?.countUnreachedSeeds?.bind(transport),
+      listRefusedLinks: transport?.listRefusedLinks?.bind(transport),
       isSibling: (other) => options.isWorker === true && hostOf(other) === hostOf(name),
     },
     seededRandom(randomInt(2 ** 32)),

@@ -247,6 +247,11 @@ export class Driver implements LimiterBackend {
     return this.#clockFollower.errorMs
   }
 
+  /** See `ClockFollower.needsRestart`. */
+  get needsRestart(): boolean {
+    return this.#clockFollower.needsRestart
+  }
+
   check(request: CheckRequest): BackendResult {
     const span = this.#tracing?.checkSpan
     if (!this.ordered.mustWait(request)) return this.checkNow(request, span)

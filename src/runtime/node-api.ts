@@ -11,6 +11,7 @@ import type { MissingMember } from '../telemetry/timeline/timeline.ts'
 import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
 import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
+import type { RefusalReport } from './cluster/refusal-text.ts'
 import type { DoctorResult } from './status/doctor-result.ts'
 
 /** What programs can ask a node in their own process. */
@@ -123,7 +124,7 @@ export interface ListeningNode extends RunningNode {
   listenRedis(address: string): Promise<string>
 }
 
-/** A partition or another node's failure never makes a node unready. */
+/** A partition or another node's failure never makes a node unready. A node that the others refuse is `joining`. */
 export interface Readiness {
   readonly ready: boolean
   /** One word for the state: `joining`, `active`, `leaving`. */
@@ -192,6 +193,10 @@ export interface NodeStatus extends Readiness {
    * Linked nodes that are no members, because they place keys on other nodes than this one does.
    */
   readonly incompatiblePeers?: readonly { readonly id: string; readonly release: string | null }[]
+  /** True if the other nodes refuse this one, so that it is not ready. Otherwise absent. */
+  readonly isRefused?: boolean
+  /** Nodes that refuse this one, or that it refuses. Absent if there are none. */
+  readonly refusals?: readonly RefusalReport[]
   /** Why the node has found no other member since its start. Empty if it has found one. */
   readonly joinProblems?: readonly JoinProblem[]
   /** Requests of the last minute that were refused with 503 because of overload. */

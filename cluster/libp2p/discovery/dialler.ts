@@ -13,6 +13,7 @@ import {
   resolvePeerAddress,
 } from './peer-address.ts'
 import type { RefusalCheck } from './refusal-check.ts'
+import { ANSWERED, type RefusedLinks } from './refused-links.ts'
 
 export type DialOutcome =
   | { readonly type: 'connected'; readonly peer: NodeId }
@@ -35,6 +36,7 @@ interface DiallerDependencies {
   readonly directLinks: DirectLinks
   readonly nameResolver: NameResolver
   readonly refusalCheck: RefusalCheck
+  readonly refusedLinks: RefusedLinks
   readonly onFault: OnFault
 }
 
@@ -45,6 +47,7 @@ const NO_ANSWER: Answer<string> = { found: [], isComplete: false }
  * an outcome.
  */
 export class Dialler {
+  readonly refusedLinks: RefusedLinks
   readonly #node: Libp2pNode
   readonly #directLinks: DirectLinks
   readonly #nameResolver: NameResolver
@@ -58,10 +61,11 @@ export class Dialler {
   readonly #activeDials = new Set<string>()
 
   constructor(
-    { node, directLinks, nameResolver, refusalCheck, onFault }: DiallerDependencies,
+    { node, directLinks, nameResolver, refusalCheck, refusedLinks, onFault }: DiallerDependencies,
     timeoutMs = DIAL_TIMEOUT_MS,
   ) {
     this.#timeoutMs = timeoutMs
+    this.refusedLinks = refusedLinks
     this.#node = node
     this.#directLinks = directLinks
     this.#nameResolver = nameResolver
@@ -133,6 +137,11 @@ export class Dialler {
   ): Promise<DialOutcome> {
     if (this.#activeDials.has(ip)) return { type: 'failed' }
     this.#activeDials.add(ip)
+    let isAnswered = false
+    let timeout: AbortSignal | undefined
+    const onProgress = ({ type }: { readonly type: string }) => {
+      isAnswered ||= type === ANSWERED
+    }
     try {
       const found =
         (kind === 'direct' || kind === 'relink') &&
@@ -143,23 +152,32 @@ export class Dialler {
           signal,
         ))
       if (found === this.#node.peerId.toString()) return { type: 'self' }
-      if (found) return { type: 'connected', peer: found }
+      if (found) return this.#onConnected(ip, found)
       // With the other kinds, the peer is known to answer by now.
       const timeoutMs = kind === 'connection' ? this.#timeoutMs : OVERLAY_DIAL_TIMEOUT_MS
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
-      const connection = await withTimeout(signal, timeoutMs, (signal) =>
-        this.#node.dial(target, { signal }),
-      )
+      const connection = await withTimeout(signal, timeoutMs, (signal) => {
+        timeout = signal
+        return this.#node.dial(target, { signal, onProgress })
+      })
       if (signal.aborted) connection.abort(new Error('this dial was cancelled'))
-      return { type: 'connected', peer: connection.remotePeer.toString() as NodeId }
+      return this.#onConnected(ip, connection.remotePeer.toString() as NodeId)
     } catch (thrown) {
       // If the address has no id, libp2p learns only in the handshake that it has dialled itself.
       if (asError(thrown).name === 'InvalidPeerIdError') return { type: 'self' }
       if (!signal.aborted) this.#reportFailure(ip, peer, thrown)
+      const isLate = timeout?.aborted === true || asError(thrown).name === 'TimeoutError'
+      if (!signal.aborted)
+        this.refusedLinks.onFailure(ip, peer, { isAnswered, isLate }, performance.now())
       return { type: errorCodeOf(asError(thrown)) === 'ECONNREFUSED' ? 'refused' : 'failed' }
     } finally {
       this.#activeDials.delete(ip)
     }
+  }
+
+  #onConnected(ip: string, peer: NodeId): DialOutcome {
+    this.refusedLinks.onAnswer(ip, peer, performance.now())
+    return { type: 'connected', peer }
   }
 
   #reportFailure(address: string, peer: NodeId | undefined, thrown: unknown): void {

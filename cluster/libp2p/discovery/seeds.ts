@@ -248,6 +248,7 @@ export class Seeds {
     }
     if (outcome.type !== 'self') return outcome.type
     if (await this.#dependencies.isAnsweredByOther(startMs)) {
+      dialler.refusedLinks.onAnswer(ip, undefined, performance.now())
       onFault({ type: 'duplicate-identity', address: ip })
     } else {
       ownIps.add(ip)

@@ -8,10 +8,10 @@ import { CLUSTER_OPTIONS } from '../../base/options/cluster-options.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { NodeOptions } from '../../compose/node-options.ts'
 import { NODE_OPTIONS } from '../../compose/node-options.ts'
+import type { NodeRuns } from '../../compose/node-runs.ts'
 import { startNode } from '../../compose/start-node.ts'
 import type { WeirNode } from '../../compose/weir-node.ts'
 import { isConfigServerUrl } from '../../protocols/envoy/config-stream/config-server.ts'
-import type { Listeners } from '../../protocols/listeners.ts'
 import { assertThrottleRule } from '../../protocols/redis/commands/throttle-rule.ts'
 import { isTracingConfigured } from '../../telemetry/tracing/collector.ts'
 import { releaseSignal } from './early-signals.ts'
@@ -81,6 +81,7 @@ interface StartedNode {
   readonly announcement: ServeAnnouncement
 }
 
+type Listeners = Pick<NodeRuns, 'listen'>
 type Addresses = Pick<ServeAnnouncement, 'http' | 'rls' | 'redis'>
 
 /**
@@ -102,7 +103,10 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
         if (options.rls !== null) await warmUpEnvoy(log)
         admin = await withOptionName('--admin', starting.listenAdmin(options.admin))
         if (options.rlsMetrics !== null) {
-          await withOptionName('--rls-metrics', own.listenEnvoyMetrics(options.rlsMetrics))
+          await withOptionName(
+            '--rls-metrics',
+            own.listen('listenEnvoyMetrics', options.rlsMetrics),
+          )
         }
         if (!SHARES_ADDRESSES) addresses = await listenForClients(own, options)
         else if (options.redis !== null) {
@@ -134,12 +138,17 @@ async function listenForClients(
 ): Promise<Addresses> {
   const http: string[] = []
   for (const address of listen)
-    http.push(await withOptionName('--listen', listeners.listen(address)))
-  if (rlsHttp !== null) await withOptionName('--rls-http', listeners.listenEnvoyHttp(rlsHttp))
+    http.push(await withOptionName('--listen', listeners.listen('listen', address)))
+  if (rlsHttp !== null)
+    await withOptionName('--rls-http', listeners.listen('listenEnvoyHttp', rlsHttp))
   return {
     http,
-    ...(rls !== null && { rls: await withOptionName('--rls', listeners.listenEnvoy(rls)) }),
-    ...(redis !== null && { redis: await withOptionName('--redis', listeners.listenRedis(redis)) }),
+    ...(rls !== null && {
+      rls: await withOptionName('--rls', listeners.listen('listenEnvoy', rls)),
+    }),
+    ...(redis !== null && {
+      redis: await withOptionName('--redis', listeners.listen('listenRedis', redis)),
+    }),
   }
 }
 

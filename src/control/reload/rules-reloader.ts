@@ -132,7 +132,12 @@ export class RulesReloader {
     this.#readOptions = readOptions
   }
 
-  /** Default for `rules`: the source of the last successful reload. */
+  /** The source of the last successful reload. */
+  get source(): RulesSource {
+    return this.#source
+  }
+
+  /** Default for `rules`: `source`. */
   reload(rules?: RulesSource): Promise<Reloaded> {
     return this.#enqueue(() => this.#read(rules ?? this.#source, this.#readOptions))
   }

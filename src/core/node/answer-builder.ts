@@ -58,7 +58,7 @@ export class AnswerBuilder {
   ): Answer {
     const policy = state.rule.limits[decision.limit] as LimitPolicy
     const amongMembers = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
-    const ofFaults = this.#withUnreachedSeeds(amongMembers, policy, nowMs)
+    const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
     const consistency = this.#withOvershoot(ofFaults, state)
     const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
     return {
@@ -126,24 +126,27 @@ export class AnswerBuilder {
 
   /**
    * A node that has not found its cluster admits the whole limit, and so may a node behind each of its
-   * seeds. This is a split with the policy `open`, which has lasted since the start.
+   * seeds. This is a split with the policy `open`, which has lasted since the start. The same holds
+   * for nodes that refuse this one, or that it refuses.
    */
-  #withUnreachedSeeds(
+  #withOtherClusters(
     known: AnswerConsistency,
     limit: LimitPolicy,
     nowMs: number,
   ): AnswerConsistency {
-    const { unreached, startMs } = this.#replica.seedContact
-    if (unreached === 0) return known
+    const { seedContact, refusals } = this.#replica
+    const others = Math.max(seedContact.unreached, refusals.rivals)
+    if (others === 0) return known
+    const startMs = seedContact.unreached > 0 ? seedContact.startMs : refusals.sinceMs
     // A joiner answers as a fallback, until it stops waiting for its seeds.
     const isJoining = this.#replica.membership.self.state === 'joining'
-    if (isJoining && known.consistency !== 'exact') return known
-    const reach = { reached: 1, members: 1 + unreached, partitionedForMs: nowMs - startMs }
-    const ofSeeds = overshootBound('open', reach, tokenRate(limit), this.#gossipIntervalMs)
+    if (isJoining && !refusals.isRefusedOnLinks && known.consistency !== 'exact') return known
+    const reach = { reached: 1, members: 1 + others, partitionedForMs: nowMs - startMs }
+    const ofOthers = overshootBound('open', reach, tokenRate(limit), this.#gossipIntervalMs)
     return {
       decidedBy: known.decidedBy,
       consistency: 'partitioned',
-      overshootBound: known.overshootBound + ofSeeds,
+      overshootBound: known.overshootBound + ofOthers,
       weight: known.weight,
     }
   }

@@ -1,12 +1,13 @@
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { EvidenceOptions } from '../../../cluster/membership/evidence/evidence-rules.ts'
+import type { RefusalsOptions } from '../../../cluster/membership/refusals.ts'
 import type { SeedContactOptions } from '../../../cluster/membership/seed-contact.ts'
 import type { MemberRecord, NodeDescription } from '../../../cluster/message.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import type { Calendar, Rule } from '../limiter/policy.ts'
 
-export interface CoreNodeOptions extends SeedContactOptions, EvidenceOptions {
+export interface CoreNodeOptions extends SeedContactOptions, RefusalsOptions, EvidenceOptions {
   readonly self: MemberRecord
   readonly rules: readonly Rule[]
   /** Secret of the hash that places keys on the ring. Must be equal on all nodes of a cluster. */

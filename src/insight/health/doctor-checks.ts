@@ -111,8 +111,12 @@ export function ownProblems(status: NodeStatus): DoctorResult[] {
   })
 }
 
-function checkReadiness({ ready, state, node }: NodeStatus): ReturnType<DoctorCheck> {
+function checkReadiness({ ready, state, node, isRefused }: NodeStatus): ReturnType<DoctorCheck> {
   if (ready) return pass(`${node} is running`)
+  if (isRefused && state === 'joining') {
+    const fix = 'correct what the checks members, clocks and releases name'
+    return fail(`${node} is not ready, because other nodes refuse it`, fix)
+  }
   const fix =
     state === 'joining'
       ? 'wait a few seconds; if it does not change, check its seeds and look for link_up in its log'
@@ -171,10 +175,12 @@ function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {
   const { members, joinProblems = [] } = status
   const known = otherMembers(members).filter(({ state }) => state !== 'left')
   if (known.length === 0 && joinProblems.length > 0) {
-    const reasons = joinProblems.map(({ detail }) => detail).join('; ')
+    const reasons = joinReasons(status).join('; ')
     const fix = 'correct this; until then, the node enforces the full limits alone'
     return fail(`this node has found no other node: ${reasons}`, fix)
   }
+  const refusals = refusalsOf(status, (reason) => reason !== 'clock')
+  if (refusals !== undefined) return refusals
   const replaced = known.filter((member) => isReplaced(member, members))
   const others = known.filter((member) => !replaced.includes(member))
   const absences = absentMembers(status).map(({ name, since }) => {
@@ -208,6 +214,26 @@ function checkMembers(status: NodeStatus): ReturnType<DoctorCheck> {
         ? 'the other member is linked'
         : `all ${others.length} other members are linked`,
   )
+}
+
+/** A problem of the same address is more precise than a refusal, and the others are less so. */
+function joinReasons({ joinProblems = [], refusals = [] }: NodeStatus): string[] {
+  const unexplained = refusals.filter(({ node, reason }) => {
+    return reason !== 'clock' && !joinProblems.some(({ address }) => address === node)
+  })
+  const reasons = unexplained.length > 0 ? unexplained.slice(0, PROBLEMS_OF_KIND_MAX) : joinProblems
+  return reasons.map(({ detail }) => detail)
+}
+
+function refusalsOf(
+  { refusals = [] }: NodeStatus,
+  isReason: (reason: string) => boolean,
+): ReturnType<DoctorCheck> | undefined {
+  const details = refusals.filter(({ reason }) => isReason(reason)).map(({ detail }) => detail)
+  if (details.length === 0) return undefined
+  const more = details.splice(PROBLEMS_OF_KIND_MAX).length
+  const detail = [...details, ...(more > 0 ? [`and ${more} more like these`] : [])].join('; ')
+  return fail(detail, 'correct this; until then, these nodes do not share their counts')
 }
 
 function failureOf(member: MemberReport, isSplit: boolean): string {
@@ -271,7 +297,10 @@ function checkRingViews({ view, members }: NodeStatus): ReturnType<DoctorCheck> 
   return warn(`these members have a different ring: ${namesOf(differing)}`, fix)
 }
 
-function checkClocks({ members, clockErrorMs = 0, lagMs }: NodeStatus): ReturnType<DoctorCheck> {
+function checkClocks(status: NodeStatus): ReturnType<DoctorCheck> {
+  const { members, clockErrorMs = 0, lagMs } = status
+  const refusals = refusalsOf(status, (reason) => reason === 'clock')
+  if (refusals !== undefined && -clockErrorMs <= CLOCK_OFFSET_MS_FAIL) return refusals
   // A late node reads frames late, so the clocks of their senders seem to be behind.
   const behindMsMax = CLOCK_OFFSET_MS_WARN + (lagMs > LAG_MS_WARN ? lagMs : 0)
   const deviates = (offsetMs: number) => offsetMs > CLOCK_OFFSET_MS_WARN || -offsetMs > behindMsMax

@@ -34,6 +34,8 @@ export interface Joined {
 
 /** Carries out the commands of an operator about the members of the cluster. */
 export class ClusterAdmin {
+  /** The addresses of all successful calls of `join`. */
+  readonly addedSeeds = new Set<string>()
   readonly #driver: Driver
   readonly #discovery: Discovery | undefined
   readonly #log: Logger
@@ -57,7 +59,9 @@ export class ClusterAdmin {
 
   join(address: string): Joined | RefusedOrder {
     const outcome = addSeed(this.#discovery, address)
-    if (outcome.type === 'joined') this.#log.info({ event: 'seed_added', address })
+    if (outcome.type !== 'joined') return outcome
+    this.addedSeeds.add(address)
+    this.#log.info({ event: 'seed_added', address })
     return outcome
   }
 }

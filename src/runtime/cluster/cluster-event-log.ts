@@ -3,6 +3,7 @@ import type { ClusterEvent } from '../../../cluster/event.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { MemberLog } from './member-log.ts'
+import { reportRefusal, reportRefusedLink } from './refusal-text.ts'
 
 /** Records a cluster event in the metrics, in traces and, if it matters to operators, in the log. */
 export function recordClusterEvent(
@@ -32,6 +33,10 @@ export function recordClusterEvent(
         { event: 'peer_incompatible', peer: event.peer, release: event.release },
         'this peer places keys on other nodes, or its release is too old, and it is not accepted: give all nodes the same release and an exact copy of the secret file, with the same line breaks',
       )
+      break
+    case 'peer_refused':
+    case 'node_refused':
+      logRefusal(event, log)
       break
     case 'hand_over_missed':
       log.warn(
@@ -99,4 +104,22 @@ export function recordClusterEvent(
     default:
       event satisfies never
   }
+}
+
+function logRefusal(
+  event: Extract<ClusterEvent, { type: 'peer_refused' | 'node_refused' }>,
+  log: Logger,
+): void {
+  if (event.type === 'peer_refused') {
+    const { reason, detail } = reportRefusal(event) ?? {}
+    log.warn({ event: 'peer_refused', peer: event.peer, name: event.name, reason }, detail)
+  } else if (event.isRefused) {
+    const [address] = event.addresses
+    const cause =
+      address === undefined ? 'weir doctor names the cause' : reportRefusedLink(address).detail
+    log.error(
+      { event: 'node_refused' },
+      `other nodes refuse this one, so it is not ready; ${cause}`,
+    )
+  } else log.info({ event: 'refusal_ended' }, 'other nodes no longer refuse this one')
 }

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
-import type { Libp2pTransport } from '../../../cluster/libp2p/transport.ts'
+import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { ReservationIds } from '../checks/reservation-ids.ts'
@@ -25,20 +25,26 @@ export interface Network {
   /** Applies the keyring and its changes until the result is closed. Undefined without a secret file. */
   followKeyring(queries: ClusterQueries): KeyringReloader | undefined
   close(): Promise<void> | undefined
+  /** After `close`: opens the same port with the same identity. */
+  readonly openAgain: () => Promise<Network>
 }
+
+/** What peers know of a node. */
+type Endpoint = Required<Pick<Libp2pTransportOptions, 'privateKey' | 'listen'>>
 
 /** Reads the secret, and opens the port for peers. No peer is dialled before the driver starts. */
 export async function openNetwork(
   options: ClusterOptions | false | undefined,
   log: Logger,
+  former?: Endpoint,
 ): Promise<Network> {
   const cluster = options || {}
   const { secretFile } = cluster
   const keyring = secretFile === undefined ? undefined : await readFirstKeyring(secretFile, log)
   const joinProblems = new JoinProblems(log, cluster.seeds ?? [], keyring !== undefined)
-  const transport = options
-    ? await openTransport(cluster, keyring, { log, joinProblems })
-    : undefined
+  const { transport, endpoint } = options
+    ? await openTransport(cluster, keyring, { log, joinProblems }, former)
+    : {}
   // A cluster without a secret uses its name instead.
   const name = Buffer.from(cluster.name ?? CLUSTER_NAME)
   const reservationIds = new ReservationIds(keyring?.primary.bytes ?? name)
@@ -52,6 +58,7 @@ export async function openNetwork(
       return new KeyringReloader({ transport, reservationIds, queries, log }, secretFile, keyring)
     },
     close: () => transport?.stop(),
+    openAgain: () => openNetwork(options, log, endpoint),
   }
 }
 
@@ -59,19 +66,29 @@ async function openTransport(
   cluster: ClusterOptions,
   keyring: Keyring | undefined,
   { log, joinProblems }: { readonly log: Logger; readonly joinProblems: JoinProblems },
-): Promise<Libp2pTransport> {
+  former: Endpoint | undefined,
+): Promise<{ transport: Libp2pTransport; endpoint: Endpoint }> {
   // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
   const { createLibp2pTransport } = await import('../../../cluster/libp2p/transport.ts')
-  const { parsePeerId } = await import('../../../cluster/libp2p/discovery/peer-address.ts')
+  const { createIdentity } = await import('../../../cluster/libp2p/security/identity.ts')
+  const { formatPeerAddress, parsePeerAddress, parsePeerId } = await import(
+    '../../../cluster/libp2p/discovery/peer-address.ts'
+  )
   const { loadOrCreateIdentity } = await import('./identity-file.ts')
   const { allowPeers = [], identityFile } = cluster
   const [preSharedKey, ...acceptedKeys] =
     keyring === undefined ? [] : primaryFirst(keyring).map(({ bytes }) => bytes)
   const logFault = createFaultLog(log)
-  return createLibp2pTransport({
-    ...(identityFile !== undefined && { privateKey: await loadOrCreateIdentity(identityFile) }),
-    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys }),
+  const { privateKey, listen } = former ?? {
+    privateKey: await (identityFile === undefined
+      ? createIdentity()
+      : loadOrCreateIdentity(identityFile)),
     listen: cluster.listen ?? ['127.0.0.1:0'],
+  }
+  const transport = await createLibp2pTransport({
+    privateKey,
+    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys }),
+    listen,
     announce: cluster.advertise ?? [],
     topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,
     fanout: cluster.fanout ?? FANOUT,
@@ -84,4 +101,11 @@ async function openTransport(
       joinProblems.onFault(fault)
     },
   })
+  // The announced address shows which port the system has chosen, if there is only one.
+  const [announced] = listen.length > 1 || cluster.advertise?.length ? [] : transport.addresses
+  const withPort = (text: string) =>
+    announced === undefined
+      ? text
+      : formatPeerAddress({ ...parsePeerAddress(text), port: parsePeerAddress(announced).port })
+  return { transport, endpoint: { privateKey, listen: listen.map(withPort) } }
 }

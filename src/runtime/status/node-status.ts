@@ -13,6 +13,7 @@ import { ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { RuleForwards } from '../../telemetry/metrics/overshoot-metrics.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
+import { reportRefusal, reportRefusedLink } from '../cluster/refusal-text.ts'
 import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
 import { clusterStatus } from './cluster-status.ts'
 
@@ -54,6 +55,7 @@ export function nodeStatus(
     incompatiblePeers: replica.peerMetadata.incompatiblePeers().map((peer) => {
       return { id: peer, release: replica.peerMetadata.release(peer) ?? null }
     }),
+    ...refusalStatus(replica),
     joinProblems: edge.joinProblems,
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
@@ -89,6 +91,16 @@ export function clockOffsetsMs({ membership, clockOffsets }: Replica): Map<strin
     if (offsetMs !== undefined && name !== undefined) offsets.set(name, offsetMs)
   }
   return offsets
+}
+
+/** A seed that leads to another cluster is no problem of a node that has found its own. */
+function refusalStatus({ refusals }: Replica): Pick<NodeStatus, 'isRefused' | 'refusals'> {
+  const { isRefused, peers, addresses } = refusals
+  const reports = [
+    ...[...peers.values()].flatMap((refusal) => reportRefusal(refusal) ?? []),
+    ...(isRefused ? addresses.map(reportRefusedLink) : []),
+  ]
+  return { ...(isRefused && { isRefused }), ...(reports.length > 0 && { refusals: reports }) }
 }
 
 function partitionStatus(replica: Replica, nowMs: number): NodeStatus['partition'] {

@@ -68,10 +68,11 @@ export class Status {
 
   readiness(): Readiness {
     const { requiresJoin, waitsForSeeds, joinProblems } = this.#dependencies
-    const { membership, seedContact, isTakingOver } = this.#driver.core.replica
+    const { membership, seedContact, refusals, isTakingOver } = this.#driver.core.replica
     const { state } = membership.self
     if (state === 'left') return { ready: false, state: 'leaving' }
     const isAlone =
+      refusals.isRefused ||
       (requiresJoin && !joinProblems.hasFoundMember) ||
       (waitsForSeeds === true && !seedContact.wasComplete)
     if (state === 'joining' || isTakingOver || isAlone) return { ready: false, state: 'joining' }

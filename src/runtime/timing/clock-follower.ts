@@ -5,6 +5,8 @@ import type { Clock } from './clock.ts'
 const COMPARE_EVERY_MS = 1_000
 /** Larger errors are logged. Peers reject counts that are further in the future than this. */
 const LOGGED_MS = 1_000
+/** A member that is further ahead would need over four minutes to slow down to the right time. */
+const AHEAD_MS_MAX = 5_000
 
 /** Keeps the time of a node close to the wall clock, and reports errors. */
 export class ClockFollower {
@@ -13,6 +15,12 @@ export class ClockFollower {
   readonly #log: Logger
   #nextMs = Number.NEGATIVE_INFINITY
   #isAhead = false
+  #jumpedMs = 0
+  /**
+   * Whether only a new start can correct the node. Its time cannot go back, and its incarnation has the
+   * time of its start.
+   */
+  needsRestart = false
 
   constructor(clock: Clock, node: Node, log: Logger) {
     this.#clock = clock
@@ -39,7 +47,20 @@ export class ClockFollower {
       this.#log.warn({ event: 'clock_corrected', byMs: jumpMs }, message)
     }
     this.#logIfAhead()
+    this.#jumpedMs += jumpMs
+    this.needsRestart = this.#isRefusedForFormerClock() || this.#isFarAheadOfAll()
     return jumpMs
+  }
+
+  /** Each restart needs another change of the wall clock, so there is no loop. */
+  #isRefusedForFormerClock(): boolean {
+    const { isRefusedOnLinks } = this.#node.replica.refusals
+    return isRefusedOnLinks && Math.abs(this.errorMs + this.#jumpedMs) > LOGGED_MS
+  }
+
+  /** The peers refuse the counts of such a member. */
+  #isFarAheadOfAll(): boolean {
+    return this.errorMs < -AHEAD_MS_MAX && this.#node.replica.clockOffsets.areAhead(this.errorMs)
   }
 
   #logIfAhead(): void {

@@ -26,7 +26,7 @@ function createSync(peers: number) {
     membership.onLinkUp(`n${index}` as NodeId, START_MS)
   }
   const outbox = new Outbox()
-  const sync = new MembershipSync(membership, outbox, GOSSIP_MS)
+  const sync = new MembershipSync(membership, outbox, GOSSIP_MS, { peers: new Map() })
   /**
    * Number of members that the sync messages of this turn send to `PEER`, counting this node once.
    */

@@ -49,6 +49,14 @@ const PROBLEMS: [
   change: Partial<NodeStatus>,
 ][] = [
   ['ready', 'warn', 'n1 is joining', { ready: false, state: 'joining' }],
+  ['ready', 'fail', 'other nodes refuse it', { ready: false, state: 'joining', isRefused: true }],
+  [
+    'clocks',
+    'fail',
+    'n3 is ahead',
+    { refusals: [{ node: 'n3', reason: 'clock', detail: 'n3 is ahead' }] },
+  ],
+  ['members', 'fail', 'no room', { refusals: [{ node: 'n3', reason: 'full', detail: 'no room' }] }],
   ['seeds', 'warn', 'no seed leads to another node', { restartsAlone: true }],
   [
     'keyring',

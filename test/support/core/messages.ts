@@ -333,6 +333,13 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     type: fc.constant('membership-sync' as const),
     view: word,
     members,
+    objection: fc.option(
+      fc.record({
+        reason: fc.constantFrom('clock', 'identity', 'full', 'of a later release'),
+        aheadMs: fc.option(whole, { nil: undefined }),
+      }),
+      { nil: undefined },
+    ),
   }),
   forward: fc.record({
     type: fc.constant('forward' as const),

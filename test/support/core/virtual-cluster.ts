@@ -18,6 +18,7 @@ import type {
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { PendingAnswer } from '../../../src/core/node/node.ts'
 import { Node } from '../../../src/core/node/node.ts'
+import type { CoreNodeOptions } from '../../../src/core/node/node-options.ts'
 import { liveCounts } from './limiters.ts'
 import { memberRecord, nodeOptions } from './nodes.ts'
 
@@ -41,6 +42,8 @@ export interface VirtualClusterOptions {
   readonly descriptions?: Readonly<Record<string, NodeDescription>>
   /** Default: never. */
   readonly isCongested?: () => boolean
+  /** By node. */
+  readonly overrides?: (id: NodeId) => Partial<CoreNodeOptions>
   /** By node. */
   readonly evidence?: (id: NodeId) => EvidenceOptions
 }
@@ -72,6 +75,8 @@ export class VirtualCluster {
   readonly #options: VirtualClusterOptions
   readonly #lives = new Map<NodeId, Life>()
   nowMs = START_MS
+  /** How far the time of a node is ahead. While the node runs, it may only rise. */
+  readonly clockOffsetsMs = new Map<NodeId, number>()
   /** Gets what a node has just sent and reported. */
   onEffects?: (
     id: NodeId,
@@ -104,7 +109,7 @@ export class VirtualCluster {
     const description = this.#options.descriptions?.[id]
     const transport = this.network.startEndpoint(id)
     const random = seededRandom(seed * 1_000 + this.nowMs + this.ids.indexOf(id))
-    const incarnation = incarnationAt(this.nowMs, random.nextInt(4_096))
+    const incarnation = incarnationAt(this.#timeOf(id), random.nextInt(4_096))
     const node = new Node(
       nodeOptions(rules, {
         self: memberRecord(id, 'joining', { incarnation, addresses: [memoryAddress(id)] }),
@@ -116,9 +121,10 @@ export class VirtualCluster {
         ...(forgetAfterMs !== undefined && { forgetAfterMs }),
         copies: typeof copies === 'object' ? copies[id] : copies,
         ...(description !== undefined && { description }),
+        ...this.#options.overrides?.(id),
       }),
       random,
-      this.nowMs,
+      this.#timeOf(id),
     )
     const life: Life = {
       node,
@@ -130,14 +136,14 @@ export class VirtualCluster {
     }
     this.#lives.set(id, life)
     const observe = (peer: NodeId, change: LinkChange) => {
-      if (life.alive) node.receive(peer, change, this.nowMs)
+      if (life.alive) node.receive(peer, change, this.#timeOf(id))
     }
     transport.attach({
       onFrame: (from, frame) => {
         const decoded = decodeMessage(frame)
         if (decoded.type === 'malformed') throw new Error(`malformed: ${decoded.reason}`)
         const receive = () => {
-          if (life.alive) node.receive(from, decoded.message, this.nowMs)
+          if (life.alive) node.receive(from, decoded.message, this.#timeOf(id))
         }
         if (life.missed === undefined) receive()
         else life.missed.push(receive)
@@ -194,7 +200,7 @@ export class VirtualCluster {
     return {
       catchUp: () => {
         for (const receive of missed) receive()
-        life.node.tick(this.nowMs)
+        life.node.tick(this.#timeOf(id))
         this.pump()
       },
     }
@@ -206,8 +212,8 @@ export class VirtualCluster {
     while (this.nowMs < untilMs) {
       this.nowMs += 1
       this.network.runUntil(this.nowMs)
-      for (const { node, alive, missed } of this.#lives.values()) {
-        if (alive && missed === undefined && this.nowMs % TICK_MS === 0) node.tick(this.nowMs)
+      for (const [id, { node, alive, missed }] of this.#lives) {
+        if (alive && missed === undefined && this.nowMs % TICK_MS === 0) node.tick(this.#timeOf(id))
       }
       this.pump()
     }
@@ -238,12 +244,12 @@ export class VirtualCluster {
 
   /** One check, waited for. */
   check(id: NodeId, request: DemoRequest): Answer {
-    return this.#awaited(id, this.node(id).check(withDefaults(request), this.nowMs))
+    return this.#awaited(id, this.node(id).check(withDefaults(request), this.#timeOf(id)))
   }
 
   /** The same of what no limit refuses. */
   adjust(id: NodeId, action: Adjustment, request: DemoRequest): Answer {
-    return this.#awaited(id, this.node(id).adjust(action, withDefaults(request), this.nowMs))
+    return this.#awaited(id, this.node(id).adjust(action, withDefaults(request), this.#timeOf(id)))
   }
 
   #awaited(id: NodeId, outcome: Answer | PendingAnswer | Rejection): Answer {
@@ -262,7 +268,7 @@ export class VirtualCluster {
   /** Starts a check; its answer is found under the returned function later. */
   ask(id: NodeId, request: DemoRequest): () => Answer | undefined {
     const life = this.#life(id)
-    const outcome = life.node.check(withDefaults(request), this.nowMs)
+    const outcome = life.node.check(withDefaults(request), this.#timeOf(id))
     if (outcome.type === 'rejected') throw new Error(outcome.detail)
     if (outcome.type === 'answer') return () => outcome
     return () => life.answers.get(outcome.id)
@@ -273,7 +279,7 @@ export class VirtualCluster {
     for (const [author, life] of this.#lives) {
       const { node, transport, answers, events, alive, missed } = life
       if (!alive || missed !== undefined) continue
-      const effects = node.drain(this.nowMs)
+      const effects = node.drain(this.#timeOf(author))
       for (const outbound of effects.messages) {
         const { message } = outbound
         if (outbound.type === 'send') {
@@ -305,6 +311,10 @@ export class VirtualCluster {
       const key = `key-${number}`
       if (placement.owner(state.hash(key).hi) === owner) return key
     }
+  }
+
+  #timeOf(id: NodeId): number {
+    return this.nowMs + (this.clockOffsetsMs.get(id) ?? 0)
   }
 
   #life(id: NodeId): Life {

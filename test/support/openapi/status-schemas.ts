@@ -65,6 +65,10 @@ export const StatusBody = Type.Object({
   incompatiblePeers: optionalList(
     Type.Object({ id: Type.String(), release: orNull(Type.String()) }),
   ),
+  isRefused: Type.Optional(Type.Boolean()),
+  refusals: optionalList(
+    Type.Object({ node: Type.String(), reason: Type.String(), detail: Type.String() }),
+  ),
   joinProblems: optionalList(Type.Object({ address: Type.String(), detail: Type.String() })),
   overloaded: Type.Optional(Type.Integer()),
   isLarge: Type.Optional(Type.Boolean()),

@@ -165,6 +165,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     partition: 'how many members are reached, of those that may be alive',
     members: 'the members as this node sees them, with their reports; unknown values are null',
     incompatiblePeers: 'linked nodes that are refused as members',
+    isRefused: 'other nodes refuse this one, so it is not ready',
+    refusals: 'nodes that refuse this one, or that it refuses',
     joinProblems: 'why the node is alone, and enforces the full limits',
     missing: 'members that have failed, until they return, are unlisted or are forgotten',
     isLarge: 'whether the node uses the protocol of large clusters',

@@ -36,7 +36,7 @@ const serializerCompiler = () => (body: unknown) => JSON.stringify(body)
  *
  * - `/livez`: the process responds, so its event loop runs.
  * - `/readyz`: whether this node wants requests. Failures of other nodes and partitions never
- *   change it.
+ *   change it. A node that the others refuse is not ready.
  * - `/healthcheck`: the same for Envoy, as envoyproxy/ratelimit answers it.
  * - `/metrics`: the metrics of this process.
  */

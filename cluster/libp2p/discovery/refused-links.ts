@@ -1,0 +1,101 @@
+import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { MEMBERS_MAX } from '../../resource-limits.ts'
+import { REFUSED_LINK_MS } from '../resource-limits.ts'
+
+/** The progress event of a dial whose other end has sent something. */
+export const ANSWERED = 'weir:answered'
+
+interface Answer {
+  /** Undefined if the handshake has failed at a seed without an id. */
+  readonly peer: NodeId | undefined
+  readonly atMs: number
+}
+
+/**
+ * The addresses at which a node has answered the last dial, although no link has followed yet. It may have
+ * another key or cluster name, may not allow this node, or may have a link to its identity already.
+ * Only dials of this node count, because anybody can open a connection to it.
+ */
+export class RefusedLinks {
+  /** By address, the oldest first. */
+  readonly #answers = new Map<string, Answer>()
+  readonly #links: { has(peer: NodeId): boolean; isConnected(peer: NodeId): boolean }
+  #wasLinked = false
+
+  constructor(links: { has(peer: NodeId): boolean; isConnected(peer: NodeId): boolean }) {
+    this.#links = links
+  }
+
+  onAnswer(address: string, peer: NodeId | undefined, nowMs: number): void {
+    this.#answers.delete(address)
+    const isLinked = peer !== undefined && this.#links.has(peer)
+    if (!isLinked && this.#answers.size < MEMBERS_MAX)
+      this.#answers.set(address, { peer, atMs: nowMs })
+  }
+
+  /**
+   * A dial that takes too long shows only that a machine is busy. It counts only before the first link,
+   * while the node still finds out whether it is alone.
+   */
+  onFailure(
+    address: string,
+    peer: NodeId | undefined,
+    { isAnswered, isLate }: { readonly isAnswered: boolean; readonly isLate: boolean },
+    nowMs: number,
+  ): void {
+    if (isAnswered && !(isLate && this.#wasLinked)) this.onAnswer(address, peer, nowMs)
+    else if (!isLate) this.#answers.delete(address)
+  }
+
+  onLinkUp(peer: NodeId): void {
+    this.#wasLinked = true
+    for (const [address, answer] of this.#answers)
+      if (answer.peer === peer) this.#answers.delete(address)
+  }
+
+  /** One address for each node. A name can have an IPv4 and an IPv6 address for each. */
+  list(nowMs: number): readonly string[] {
+    if (this.#answers.size === 0) return NO_ADDRESSES
+    const byNode = new Map<string, string>()
+    for (const [address, { peer, atMs }] of this.#answers) {
+      // A seed is not dialled again while a connection to it is open.
+      const isConnected = peer !== undefined && this.#links.isConnected(peer)
+      if (isConnected || nowMs - atMs <= REFUSED_LINK_MS) byNode.set(peer ?? address, address)
+      else this.#answers.delete(address)
+    }
+    const ip4 = [...byNode.values()].filter((address) => address.startsWith('/ip4/'))
+    const ip6 = [...byNode.values()].filter((address) => !address.startsWith('/ip4/'))
+    return ip4.length >= ip6.length ? ip4 : ip6
+  }
+}
+
+const NO_ADDRESSES: readonly string[] = []
+
+/**
+ * Makes each dial report `ANSWERED`. Errors do not tell a node with another key from a proxy that accepts
+ * the connection and closes it, because nothing runs behind it.
+ */
+export function reportAnswers(transport: Transport): Transport {
+  const dial = transport.dial.bind(transport)
+  transport.dial = (address, options) => {
+    const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, upgradeOptions) => {
+      const onAnswer = () => options.onProgress?.({ type: ANSWERED, detail: undefined })
+      connection.source = withFirstChunk(connection.source, onAnswer)
+      return options.upgrader.upgradeOutbound(connection, upgradeOptions)
+    }
+    return dial(address, { ...options, upgrader: { upgradeOutbound } as Upgrader })
+  }
+  return transport
+}
+
+type Source = MultiaddrConnection['source']
+
+async function* withFirstChunk(source: Source, onFirst: () => void): Source {
+  let isFirst = true
+  for await (const chunk of source) {
+    if (isFirst) onFirst()
+    isFirst = false
+    yield chunk
+  }
+}

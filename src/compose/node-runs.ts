@@ -1,0 +1,123 @@
+import { setTimeout as delay, setImmediate } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import type { Control } from '../control/open-control.ts'
+import type { Listeners } from '../protocols/listeners.ts'
+import type { Checks } from '../runtime/checks/checks.ts'
+import type { Runtime } from '../runtime/open-runtime.ts'
+
+/** All components of a node, with one incarnation and one clock. */
+export interface Run {
+  readonly checks: Checks
+  readonly runtime: Runtime
+  readonly control: Control
+  readonly listeners: Listeners
+  readonly peerAddresses: readonly string[]
+  renewCredentials(): Promise<void>
+  /** Called once at most. */
+  close(): Promise<void>
+  /** After `close`: opens a run with the same identity, peer port and rules. */
+  openNext(): Promise<Run>
+}
+
+/** The method of `Listeners` that opens a server. */
+export type ListenerKind = Extract<keyof Listeners, `listen${string}`>
+
+/** The pause after a run could not be opened, for example because its rules file is invalid by now. */
+const RETRY_MS = 5_000
+
+/**
+ * Starts a node again within its process, when its clock was wrong and has been corrected. Timers, counts
+ * and the incarnation all have the wrong time then, so the node replaces all components. Its
+ * addresses stay, and are closed for a moment.
+ */
+export class NodeRuns {
+  current: Run
+  /** The program has given this run its clock, or may have added routes to one of its servers. */
+  isPinned = false
+  readonly #log: Logger
+  readonly #listening: { readonly kind: ListenerKind; readonly address: string }[] = []
+  readonly #ending = new AbortController()
+  #isDraining = false
+  #restart: Promise<void> | undefined
+  #runClosed: Promise<void> | undefined
+
+  constructor(first: Run, log: Logger) {
+    this.current = first
+    this.#log = log
+  }
+
+  get isRestarting(): boolean {
+    return this.#restart !== undefined && !this.#ending.signal.aborted
+  }
+
+  /** Lets the current run look for other nodes. */
+  start(): void {
+    const { driver } = this.current.runtime
+    driver.onTick(() => {
+      if (!driver.needsRestart || this.isPinned || this.#isDraining) return
+      this.#restart ??= this.#startAgain().finally(() => {
+        this.#restart = undefined
+      })
+    })
+    driver.start()
+  }
+
+  async listen(kind: ListenerKind, address: string): Promise<string> {
+    if (this.#restart !== undefined) await this.#restart
+    const url = await this.current.listeners[kind](address)
+    const port = url.slice(url.lastIndexOf(':'))
+    const isTcp = !address.startsWith('unix:')
+    this.#listening.push({ kind, address: isTcp ? address.replace(/:0+$/, port) : address })
+    return url
+  }
+
+  drain(): void {
+    this.#isDraining = true
+    const { listeners, runtime } = this.current
+    listeners.drain()
+    runtime.driver.core.replica.peerMetadata.setDraining()
+    runtime.driver.flushSoon()
+  }
+
+  async close(): Promise<void> {
+    this.#isDraining = true
+    this.#ending.abort()
+    if (this.#restart !== undefined) await this.#restart
+    await this.#closeRun()
+  }
+
+  #closeRun(): Promise<void> {
+    this.#runClosed ??= this.current.close()
+    return this.#runClosed
+  }
+
+  async #startAgain(): Promise<void> {
+    const { signal } = this.#ending
+    this.#log.warn(
+      { event: 'restarting' },
+      'the clock was corrected: the node starts again within its process, with the right time',
+    )
+    // The tick ends first.
+    await setImmediate()
+    const { addedSeeds } = this.current.runtime.clusterAdmin
+    while (!signal.aborted) {
+      try {
+        await this.#replaceRun()
+        this.start()
+        for (const seed of addedSeeds) this.current.runtime.clusterAdmin.join(seed)
+        if (this.#isDraining) this.drain()
+        return
+      } catch (err) {
+        this.#log.error({ event: 'restart_failed', err }, 'the node cannot start, and tries again')
+        await delay(RETRY_MS, undefined, { signal }).catch(() => undefined)
+      }
+    }
+  }
+
+  async #replaceRun(): Promise<void> {
+    await this.#closeRun()
+    this.current = await this.current.openNext()
+    this.#runClosed = undefined
+    for (const { kind, address } of this.#listening) await this.current.listeners[kind](address)
+  }
+}
