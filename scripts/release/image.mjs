@@ -85,7 +85,7 @@ function addImage(layout, folder, architecture) {
   const layer = `${folder}.tar`
   pack(folder, layer)
   const id = hash(readFileSync(layer))
-  run('gzip', ['-9n', layer])
+  run('libdeflate-gzip', ['-9', layer])
   const content = readFileSync(`${layer}.gz`)
   console.log(`image for ${architecture}: ${(content.length / 1e6).toFixed(1)} MB`)
   const layers = [add(layout, 'layer.v1.tar+gzip', content)]

@@ -11,7 +11,13 @@ import type { ServeAnnouncement } from '../../../src/cli/server/serve-context.ts
 const folder = mkdtempSync(join(tmpdir(), 'weir-release-test-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-const REQUIRED = ['go', 'dpkg-deb', 'x86_64-linux-gnu-strip', 'aarch64-linux-gnu-strip']
+const REQUIRED = [
+  'go',
+  'dpkg-deb',
+  'libdeflate-gzip',
+  'x86_64-linux-gnu-strip',
+  'aarch64-linux-gnu-strip',
+]
 
 function run(command: string, ...words: readonly string[]): void {
   const { status, stderr } = spawnSync(command, words, { encoding: 'utf8' })
