@@ -71,7 +71,7 @@ async function openTransport(
   // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
   const { createLibp2pTransport } = await import('../../../cluster/libp2p/transport.ts')
   const { createIdentity } = await import('../../../cluster/libp2p/security/identity.ts')
-  const { formatPeerAddress, parsePeerAddress, parsePeerId } = await import(
+  const { parsePeerAddress, parsePeerId } = await import(
     '../../../cluster/libp2p/discovery/peer-address.ts'
   )
   const { loadOrCreateIdentity } = await import('./identity-file.ts')
@@ -106,6 +106,6 @@ async function openTransport(
   const withPort = (text: string) =>
     announced === undefined
       ? text
-      : formatPeerAddress({ ...parsePeerAddress(text), port: parsePeerAddress(announced).port })
+      : text.replace(/(?<=[:/])0+$/, `${parsePeerAddress(announced).port}`)
   return { transport, endpoint: { privateKey, listen: listen.map(withPort) } }
 }
