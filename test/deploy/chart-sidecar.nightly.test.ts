@@ -140,8 +140,10 @@ test.for([
   'env: { WEIR_RLS_METRICS: none }',
 ])('with %s, the kubelet cannot ask, so both probes run a command', (values) => {
   const { startupProbe, livenessProbe } = sidecarOf(`${NO_PORTS}, ${values}`).container
-  const exec = { command: ['weir', 'doctor', '--ready'] }
-  expect([startupProbe, livenessProbe]).toMatchObject([{ exec }, { exec }])
+  expect([startupProbe, livenessProbe]).toMatchObject([
+    { exec: { command: ['weir', 'doctor', '--ready'] } },
+    { exec: { command: ['weir', 'cluster', 'status'] } },
+  ])
 })
 
 test.for([

@@ -26,9 +26,9 @@
 startupProbe: { httpGet: { path: /readyz, {{ $port }} }, {{ $startup }} }
 livenessProbe: { httpGet: { path: /livez, {{ $port }} }, timeoutSeconds: 10, periodSeconds: 10, failureThreshold: 6, {{ $kill }} }
 {{- else }}
-{{- /* A command is expensive, so it runs less often. A split does not end readiness. */}}
+{{- /* A command is expensive, so it runs less often. `cluster status` also succeeds for a node that its peers refuse. */}}
 startupProbe: { {{ $command }}, {{ $startup }} }
-livenessProbe: { {{ $command }}, timeoutSeconds: 30, periodSeconds: 30, failureThreshold: 4, {{ $kill }} }
+livenessProbe: { exec: { command: [weir, cluster, status] }, timeoutSeconds: 30, periodSeconds: 30, failureThreshold: 4, {{ $kill }} }
 {{- end }}
 {{- else if include "weir.needsClientCertificate" . }}
 {{- /* The kubelet has no client certificate. */}}
