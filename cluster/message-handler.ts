@@ -200,8 +200,10 @@ export class MessageHandler {
   #onHeartbeat(from: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
     this.#heartbeats.onHeartbeat(from, heartbeat, nowMs)
     const known = this.#membership.record(from)
+    this.#refusals.onHeartbeat(from, heartbeat.sentMs)
+    // The peer may have restarted since this heartbeat. Only a process that still runs answers.
     if (known !== undefined && heartbeat.incarnation < known.incarnation)
-      this.#refusals.onOutdatedPeer(known)
+      this.#membershipSync.onOutdatedPeer(from, nowMs)
     this.#recordHeartbeat(from, known, heartbeat, nowMs)
     // A running sync may have started before the loss. Start another one when it is complete.
     if (!this.#antiEntropy.isSynced(from)) return

@@ -115,10 +115,11 @@ export class Replica {
     const membership = createMembership(self, dependencies, options, nowMs)
     this.membership = membership
     this.seedContact = new SeedContact(membership, options, nowMs)
-    this.refusals = new Refusals(membership, outbox, options, nowMs)
     const suspectsSplit = (atMs: number) => this.#forwarder.suspectsSplit(atMs)
     this.replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
     this.peerMetadata = new PeerMetadataTable(description, membership, outbox)
+    const { peerMetadata } = this
+    this.refusals = new Refusals({ membership, peerMetadata, outbox }, options, nowMs)
     this.regions = new Regions(membership, this.peerMetadata)
     this.weightTables = new PartitionWeightTables(membership, outbox)
     this.#membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, this.refusals)
@@ -554,6 +555,7 @@ export class Replica {
       nowMs,
     )
     if (!ready || !this.entries.mayJoin(nowMs) || this.peerMetadata.hasActiveOldPeer) return
+    if (this.refusals.isUncertain(nowMs)) return
     if (this.membership.linkedPeers().length === 0) {
       if (!this.peerMetadata.mayStartAlone) return
       this.#outbox.emit({ type: 'joined_alone' })

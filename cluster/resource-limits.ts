@@ -271,6 +271,8 @@ export const JOIN_TIMEOUT_MS = 3_000
 export const SEED_JOIN_TIMEOUT_MS = 8_000
 /** A node in service is refused after this time. Lower: peers that all restart could make it unready. */
 export const REFUSAL_MS = 5_000
+/** An objection to the identity of a node holds this long, also without a link. Several redials fit in. */
+export const OUTDATED_MS = 10_000
 /** The reason why a node refuses a peer. */
 export const OBJECTION_REASON_BYTES_MAX = 32
 /** Maximum time that a joining node waits while it still receives the counts of its keys. */
@@ -374,6 +376,11 @@ export const CALM_ANTI_ENTROPY_INTERVAL_MS = 30_000
  * Entries further in the future than this are rejected, because the clock of a node must be wrong.
  */
 export const CLOCK_AHEAD_MS_MAX = 1_000
+/**
+ * A node that has started further in the future is no member: it would outdate its next process. Lower:
+ * if clocks differ by a few seconds, each start would split the cluster for a moment.
+ */
+export const START_AHEAD_MS_MAX = 5_000
 /** How long a step of background work should take; see `WorkBudget`. Longer: checks wait for it. */
 export const STEP_MS = 10
 /** Table rows in such a step. With fewer, the frames and ticks cost more than the rows. */

@@ -44,10 +44,10 @@ export interface Transport {
    */
   countUnreachedSeeds?(isMember: (peer: NodeId) => boolean): number
   /**
-   * An address of each node that answers the dials of this one, although no link opens. Adapters
-   * that link all nodes omit it.
+   * An address of each node that answers the dials of this one, although no link opens. Unless
+   * this node `isNew`, those that may only be slow or stopping are left out. Adapters that link all nodes omit it.
    */
-  listRefusedLinks?(): readonly string[]
+  listRefusedLinks?(isNew: boolean): readonly string[]
   /**
    * Remembers the addresses of a peer and keeps a link to it from now on. Later addresses replace
    * earlier ones.

@@ -67,6 +67,8 @@ export const REDIAL_MS_MAX = 5_000
 export const REDIALS_PER_S = 1
 /** An address that is no longer dialled counts as refusing links for this long. Several redials fit in. */
 export const REFUSED_LINK_MS = 20_000
+/** A node that still ends connections after this time refuses them. One that stops is gone by then. */
+export const REFUSED_AGAIN_MS = 2_000
 export const RATIONED_TARGETS_MIN = 5
 /**
  * A node that has lost `RATIONED_TARGETS_MIN` links pauses after each handshake, this many times as long as

@@ -402,8 +402,8 @@ class Libp2pAdapter implements Libp2pTransport {
     return this.#seeds.countUnreached(isMember)
   }
 
-  listRefusedLinks(): readonly string[] {
-    return this.#dialler.refusedLinks.list(performance.now())
+  listRefusedLinks(isNew: boolean): readonly string[] {
+    return this.#dialler.refusedLinks.list(performance.now(), isNew)
   }
 
   addPeer(peer: NodeId, addresses: readonly string[]): void {

@@ -83,6 +83,12 @@ export class MembershipSync {
     if (this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) this.#send(peer, [], nowMs)
   }
 
+  /** A later process has the identity of this peer, which answers the objection with its record. */
+  onOutdatedPeer(peer: NodeId, nowMs: number): void {
+    if (this.#refusals.peers.has(peer) || !this.#takeTurn(this.#lastNoticeMs, peer, nowMs)) return
+    this.#send(peer, [], nowMs, { reason: 'identity' })
+  }
+
   /** This node has begun or ceased to refuse the peer, or the peer has ceased. */
   onRefusalChanged(peer: NodeId, nowMs: number): void {
     this.#lastSyncMs.delete(peer)
@@ -178,9 +184,13 @@ export class MembershipSync {
     return true
   }
 
-  #send(peer: NodeId, others: readonly MemberRecord[], nowMs: number): void {
+  #send(
+    peer: NodeId,
+    others: readonly MemberRecord[],
+    nowMs: number,
+    objection = this.#refusals.peers.get(peer)?.own,
+  ): void {
     const { self, placement } = this.#membership
-    const objection = this.#refusals.peers.get(peer)?.own
     for (let at = 0; at === 0 || at < others.length; at += FRAME_MEMBERS_MAX - 1) {
       const some = others.slice(at, at + FRAME_MEMBERS_MAX - 1)
       const absences = some.flatMap(({ id }) => this.#membership.absence(id, nowMs) ?? [])

@@ -2,11 +2,11 @@ import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/
 import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
 import {
-  CLOCK_AHEAD_MS_MAX,
   CONNECTION_REFUSED_DOUBT_MS,
   FORGET_AFTER_MS,
   MEMBERS_MAX,
   REFUTATION_MAX,
+  START_AHEAD_MS_MAX,
 } from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
@@ -209,7 +209,7 @@ export class Membership {
   }
 
   #mayAdd({ id, incarnation }: MemberRecord, nowMs: number): boolean {
-    if (startOfIncarnation(incarnation) > nowMs + CLOCK_AHEAD_MS_MAX) return false
+    if (startOfIncarnation(incarnation) > nowMs + START_AHEAD_MS_MAX) return false
     return this.#members.has(id) || this.#makeRoom(nowMs)
   }
 

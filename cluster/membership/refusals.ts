@@ -7,14 +7,27 @@ import {
   type Objection,
 } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import { CLOCK_AHEAD_MS_MAX, REFUSAL_MS, SEED_JOIN_TIMEOUT_MS } from '../resource-limits.ts'
+import {
+  CLOCK_AHEAD_MS_MAX,
+  OUTDATED_MS,
+  REFUSAL_MS,
+  SEED_JOIN_TIMEOUT_MS,
+  START_AHEAD_MS_MAX,
+} from '../resource-limits.ts'
 import { isRingState } from './member-record.ts'
 import type { Membership } from './membership.ts'
+import type { PeerMetadataTable } from './peer-metadata.ts'
 import type { SeedContactOptions } from './seed-contact.ts'
 
 export interface RefusalsOptions extends Pick<SeedContactOptions, 'joinsCluster' | 'isSibling'> {
   /** See `Transport.listRefusedLinks`. Default: none. */
-  readonly listRefusedLinks?: (() => readonly string[]) | undefined
+  readonly listRefusedLinks?: ((isNew: boolean) => readonly string[]) | undefined
+}
+
+interface RefusalsDependencies {
+  readonly membership: Membership
+  readonly peerMetadata: Pick<PeerMetadataTable, 'release'>
+  readonly outbox: Outbox
 }
 
 /** A linked peer that does not take this node as a member, or the reverse. */
@@ -30,7 +43,13 @@ export interface Refusal {
 interface PeerRefusal extends Refusal {
   /** When the youngest of the peer's members has started, by that member's clock. */
   readonly startMs: number
+  /** Until when `theirs` holds, even if the peer does not repeat it or the link closes. */
+  readonly heldUntilMs?: number | undefined
 }
+
+/** Nodes of this release send no objections. They refuse a start more than `CLOCK_AHEAD_MS_MAX` in the future. */
+const SILENT_RELEASE = '0.7.0'
+const UNSTATED: Objection = { reason: 'unstated' }
 
 /**
  * Whether the cluster refuses this node. The reason does not matter, and neither does which end of a
@@ -53,6 +72,7 @@ export class Refusals {
   addresses: readonly string[] = NO_ADDRESSES
   readonly #peers = new Map<NodeId, PeerRefusal>()
   readonly #membership: Membership
+  readonly #peerMetadata: Pick<PeerMetadataTable, 'release'>
   readonly #outbox: Outbox
   readonly #options: RefusalsOptions
   /** A node without seeds is active at once. It is new until its former peers have dialled it. */
@@ -61,9 +81,18 @@ export class Refusals {
   #isReported = false
   /** Whether it has had no peer since it was refused. A restart of its seed must not put it in service. */
   #wasRefused = false
+  /** Whether a heartbeat has shown that peers of `SILENT_RELEASE` take this node as a member. */
+  #isTaken = false
+  /** Since when this joiner waits for that. */
+  #awaitedSinceMs: number | undefined
 
-  constructor(membership: Membership, outbox: Outbox, options: RefusalsOptions, nowMs: number) {
+  constructor(
+    { membership, peerMetadata, outbox }: RefusalsDependencies,
+    options: RefusalsOptions,
+    nowMs: number,
+  ) {
     this.#membership = membership
+    this.#peerMetadata = peerMetadata
     this.#outbox = outbox
     this.#options = options
     this.#newUntilMs = options.joinsCluster ? nowMs : nowMs + SEED_JOIN_TIMEOUT_MS
@@ -78,6 +107,11 @@ export class Refusals {
     return this.isRefused && this.#peers.size > 0
   }
 
+  /** Whether this joiner does not know yet if its peers of `SILENT_RELEASE` take it. */
+  isUncertain(nowMs: number): boolean {
+    return this.#awaitedSinceMs !== undefined && nowMs - this.#awaitedSinceMs < REFUSAL_MS
+  }
+
   /** Call it after the members of the message are merged. */
   onSync(from: NodeId, { members, objection }: MembershipSyncMessage, nowMs: number): void {
     const record = members.find(({ id }) => id === from)
@@ -85,16 +119,23 @@ export class Refusals {
     const starts = members
       .filter(({ id, state }) => !isGone(state) && id !== this.#membership.self.id)
       .map(({ incarnation }) => startOfIncarnation(incarnation))
-    const startMs = Math.max(this.#peers.get(from)?.startMs ?? 0, ...starts)
+    const before = this.#peers.get(from)
+    const startMs = Math.max(before?.startMs ?? 0, ...starts)
     const own = this.#objectionTo(record, startMs, nowMs)
-    this.#set(from, { name: record.name, state: record.state, startMs, own, theirs: objection })
+    // A later process with this identity keeps ending the links, and each new one begins without objection.
+    const heldUntilMs = objection?.reason === 'identity' ? nowMs + OUTDATED_MS : before?.heldUntilMs
+    const isHeld = heldUntilMs !== undefined || before?.theirs === UNSTATED
+    const theirs = objection ?? (isHeld ? before?.theirs : undefined)
+    this.#set(from, { name: record.name, state: record.state, startMs, own, theirs, heldUntilMs })
     this.tick(nowMs)
   }
 
-  /** The process at the other end of a link has become outdated: a later one has the same identity. */
-  onOutdatedPeer({ id, name }: MemberRecord): void {
-    if (!this.#peers.has(id))
-      this.#set(id, { name, state: 'active', startMs: 0, own: { reason: 'identity' } })
+  /** If the clock of any other host has reached the start of this node, those of silent peers should have, too. */
+  onHeartbeat(from: NodeId, sentMs: number): void {
+    if (this.#isTaken || this.#options.isSibling?.(this.#membership.record(from)?.name ?? ''))
+      return
+    const startMs = startOfIncarnation(this.#membership.self.incarnation)
+    this.#isTaken = startMs <= sentMs + CLOCK_AHEAD_MS_MAX
   }
 
   /** Both ends of this link know that they place keys differently, and have reported it. */
@@ -103,12 +144,17 @@ export class Refusals {
   }
 
   onLinkDown(peer: NodeId): void {
-    this.#peers.delete(peer)
+    const refusal = this.#peers.get(peer)
+    if (refusal?.heldUntilMs === undefined) this.#peers.delete(peer)
+    else this.#set(peer, { ...refusal, own: undefined })
   }
 
   tick(nowMs: number): void {
-    this.addresses = this.#options.listRefusedLinks?.() ?? NO_ADDRESSES
     const isJoining = this.#membership.self.state === 'joining'
+    const isOutOfService = isJoining || this.isRefused || this.#wasRefused
+    this.addresses = this.#options.listRefusedLinks?.(isOutOfService) ?? NO_ADDRESSES
+    if (isJoining) this.#followSilentPeers(nowMs)
+    this.#endObjections(nowMs)
     let [inRing, refusing] = [0, this.addresses.length]
     for (const { state, theirs } of this.#peers.values()) {
       if (isRingState(state)) inRing += 1
@@ -116,7 +162,7 @@ export class Refusals {
       if (isRingState(state) || (isJoining && state === 'joining' && theirs)) refusing += 1
     }
     const isDialled = nowMs < this.#newUntilMs && inRing > 0
-    const isNew = isJoining || isDialled || this.isRefused || this.#wasRefused
+    const isNew = isOutOfService || isDialled
     const accepting = refusing > 0 || this.#wasRefused ? this.#countAccepting() : 0
     const isOutnumbered = isNew ? refusing > accepting : refusing >= 2 && accepting === 0
     this.#outnumberedSinceMs = isOutnumbered ? (this.#outnumberedSinceMs ?? nowMs) : undefined
@@ -130,6 +176,25 @@ export class Refusals {
     this.#isReported = hasLasted
   }
 
+  #followSilentPeers(nowMs: number): void {
+    const silent = (this.#isTaken ? [] : this.#membership.linkedPeers())
+      .filter((id) => this.#peerMetadata.release(id) === SILENT_RELEASE)
+      .flatMap((id) => this.#membership.record(id) ?? [])
+      .filter(({ state }) => !isGone(state))
+    this.#awaitedSinceMs = silent.length > 0 ? (this.#awaitedSinceMs ?? nowMs) : undefined
+    if (this.isUncertain(nowMs)) return
+    for (const { id, name, state } of silent)
+      if (!this.#peers.has(id)) this.#set(id, { name, state, startMs: 0, theirs: UNSTATED })
+  }
+
+  #endObjections(nowMs: number): void {
+    for (const [peer, refusal] of this.#peers) {
+      const { theirs, heldUntilMs = nowMs } = refusal
+      if (theirs === UNSTATED ? this.#isTaken : heldUntilMs < nowMs)
+        this.#set(peer, { ...refusal, theirs: undefined, heldUntilMs: undefined })
+    }
+  }
+
   #countAccepting(): number {
     const membership = this.#membership
     return membership.linkedPeers().filter((id) => {
@@ -140,7 +205,7 @@ export class Refusals {
 
   /** A peer with a member that this node cannot take has another ring, even if it is a member itself. */
   #objectionTo(record: MemberRecord, startMs: number, nowMs: number): Objection | undefined {
-    if (startMs > nowMs + CLOCK_AHEAD_MS_MAX) return { reason: 'clock', aheadMs: startMs - nowMs }
+    if (startMs > nowMs + START_AHEAD_MS_MAX) return { reason: 'clock', aheadMs: startMs - nowMs }
     const known = this.#membership.record(record.id)
     if (known === undefined) return isGone(record.state) ? undefined : { reason: 'full' }
     return known.incarnation > record.incarnation ? { reason: 'identity' } : undefined

@@ -62,9 +62,13 @@ export class NodeRuns {
     driver.start()
   }
 
+  /** For changes, which would be lost with a run that is being replaced. */
+  afterRestart<Result>(change: (run: Run) => Promise<Result>): Promise<Result> {
+    return this.#restart?.then(() => change(this.current)) ?? change(this.current)
+  }
+
   async listen(kind: ListenerKind, address: string): Promise<string> {
-    if (this.#restart !== undefined) await this.#restart
-    const url = await this.current.listeners[kind](address)
+    const url = await this.afterRestart(({ listeners }) => listeners[kind](address))
     const port = url.slice(url.lastIndexOf(':'))
     const isTcp = !address.startsWith('unix:')
     this.#listening.push({ kind, address: isTcp ? address.replace(/:0+$/, port) : address })

@@ -92,7 +92,7 @@ export function toWeirNode(runs: NodeRuns): UsageNode {
     mistake: (request) => checks().validate(request),
     atOnce: (ask) => runs.current.runtime.driver.atOnce(ask),
     report: (report) => runs.current.control.adaptiveLimits.report(report),
-    reload: (rules) => runs.current.control.reloader.reload(rules),
+    reload: (rules) => runs.afterRestart(({ control }) => control.reloader.reload(rules)),
     rule: (name) => status().rule(name),
     readiness: () =>
       runs.isRestarting ? { ready: false, state: 'joining' } : status().readiness(),
@@ -105,7 +105,7 @@ export function toWeirNode(runs: NodeRuns): UsageNode {
     listenAdmin: (address) => runs.listen('listenAdmin', address),
     listenRls: (address) => runs.listen('listenEnvoy', address),
     listenRedis: (address) => runs.listen('listenRedis', address),
-    renewCredentials: () => runs.current.renewCredentials(),
+    renewCredentials: () => runs.afterRestart((run) => run.renewCredentials()),
     drain: () => runs.drain(),
     close: () => runs.close(),
   }

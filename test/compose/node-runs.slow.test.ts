@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
@@ -44,12 +45,32 @@ test('a node that starts again keeps its addresses and its reloaded rules', asyn
 })
 
 test('a member starts again if its time is far ahead of its wall clock and its peers', async () => {
-  const { peer, node, events } = await joinWithClock(6_000)
+  const { peer, node, events } = await joinWithClock(10_000)
   await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
   setWallClock(0)
   await expect.poll(() => events, PATIENT).toContain('restarting')
   await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
   expect(node.status().clockErrorMs).toBeGreaterThan(-1_000)
+})
+
+test('while a node starts again, no answer is exact, and no reload is lost', async () => {
+  const { node, events } = await joinWithClock(3_600_000)
+  const formerBook = node.book
+  setWallClock(0)
+  while (!events.includes('restarting')) await setImmediate()
+  const answers = new Set<string>()
+  let reloaded: Promise<unknown> | undefined
+  while (node.book === formerBook) {
+    const answer = await node.check({ rule: 'first', key: 'a', cost: 0 })
+    answers.add(answer.type === 'answer' ? answer.consistency : answer.code)
+    await setImmediate()
+    if (node.cluster().members.some(({ state }) => state === 'left'))
+      reloaded ??= node.reload([...rulesOf('first'), ...rulesOf('second')])
+  }
+  await reloaded
+  await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
+  expect([...answers]).toEqual(['partitioned'])
+  expect(node.rules.map(({ name }) => name)).toEqual(['first', 'second'])
 })
 
 test('a node that is closed while it starts again stays closed', async () => {

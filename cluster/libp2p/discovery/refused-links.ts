@@ -1,7 +1,7 @@
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { MEMBERS_MAX } from '../../resource-limits.ts'
-import { REFUSED_LINK_MS } from '../resource-limits.ts'
+import { REFUSED_AGAIN_MS, REFUSED_LINK_MS } from '../resource-limits.ts'
 
 /** The progress event of a dial whose other end has sent something. */
 export const ANSWERED = 'weir:answered'
@@ -10,6 +10,12 @@ interface Answer {
   /** Undefined if the handshake has failed at a seed without an id. */
   readonly peer: NodeId | undefined
   readonly atMs: number
+  /** Whether a link may still follow. */
+  isPending: boolean
+  /** When an attempt at this address has first ended without a link. */
+  endedMs?: number
+  /** Whether that has happened again, `REFUSED_AGAIN_MS` later. */
+  isRepeated?: boolean
 }
 
 /**
@@ -28,10 +34,11 @@ export class RefusedLinks {
   }
 
   onAnswer(address: string, peer: NodeId | undefined, nowMs: number): void {
+    const before = this.#answers.get(address)
     this.#answers.delete(address)
     const isLinked = peer !== undefined && this.#links.has(peer)
     if (!isLinked && this.#answers.size < MEMBERS_MAX)
-      this.#answers.set(address, { peer, atMs: nowMs })
+      this.#answers.set(address, { ...before, peer, atMs: nowMs, isPending: peer !== undefined })
   }
 
   /**
@@ -44,8 +51,13 @@ export class RefusedLinks {
     { isAnswered, isLate }: { readonly isAnswered: boolean; readonly isLate: boolean },
     nowMs: number,
   ): void {
-    if (isAnswered && !(isLate && this.#wasLinked)) this.onAnswer(address, peer, nowMs)
-    else if (!isLate) this.#answers.delete(address)
+    if (isLate && (!isAnswered || this.#wasLinked)) return
+    if (isAnswered) this.onAnswer(address, peer, nowMs)
+    else this.#answers.delete(address)
+    const answer = this.#answers.get(address)
+    if (answer === undefined) return
+    if (isLate) answer.isPending = false
+    else end(answer, nowMs)
   }
 
   onLinkUp(peer: NodeId): void {
@@ -54,15 +66,20 @@ export class RefusedLinks {
       if (answer.peer === peer) this.#answers.delete(address)
   }
 
-  /** One address for each node. A name can have an IPv4 and an IPv6 address for each. */
-  list(nowMs: number): readonly string[] {
+  /**
+   * One address for each node: a name can have an IPv4 and an IPv6 address for each. `isNew`: see
+   * `Transport.listRefusedLinks`.
+   */
+  list(nowMs: number, isNew: boolean): readonly string[] {
     if (this.#answers.size === 0) return NO_ADDRESSES
     const byNode = new Map<string, string>()
-    for (const [address, { peer, atMs }] of this.#answers) {
+    for (const [address, answer] of this.#answers) {
+      const { peer, atMs } = answer
       // A seed is not dialled again while a connection to it is open.
       const isConnected = peer !== undefined && this.#links.isConnected(peer)
-      if (isConnected || nowMs - atMs <= REFUSED_LINK_MS) byNode.set(peer ?? address, address)
-      else this.#answers.delete(address)
+      if (answer.isPending && !isConnected) end(answer, nowMs)
+      if (!isConnected && nowMs - atMs > REFUSED_LINK_MS) this.#answers.delete(address)
+      else if (isNew || answer.isRepeated) byNode.set(peer ?? address, address)
     }
     const ip4 = [...byNode.values()].filter((address) => address.startsWith('/ip4/'))
     const ip6 = [...byNode.values()].filter((address) => !address.startsWith('/ip4/'))
@@ -71,6 +88,12 @@ export class RefusedLinks {
 }
 
 const NO_ADDRESSES: readonly string[] = []
+
+function end(answer: Answer, nowMs: number): void {
+  answer.isPending = false
+  answer.endedMs ??= nowMs
+  answer.isRepeated = nowMs - answer.endedMs >= REFUSED_AGAIN_MS
+}
 
 /**
  * Makes each dial report `ANSWERED`. Errors do not tell a node with another key from a proxy that accepts

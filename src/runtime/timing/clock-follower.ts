@@ -1,4 +1,6 @@
 import type { Logger } from 'pino'
+import { START_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import type { Node } from '../../core/node/node.ts'
 import type { Clock } from './clock.ts'
 
@@ -48,7 +50,8 @@ export class ClockFollower {
     }
     this.#logIfAhead()
     this.#jumpedMs += jumpMs
-    this.needsRestart = this.#isRefusedForFormerClock() || this.#isFarAheadOfAll()
+    const isWrong = this.#isRefusedForFormerClock() || this.#isFarAheadOfAll()
+    this.needsRestart = isWrong && !this.#wouldOutdateNextStart()
     return jumpMs
   }
 
@@ -61,6 +64,13 @@ export class ClockFollower {
   /** The peers refuse the counts of such a member. */
   #isFarAheadOfAll(): boolean {
     return this.errorMs < -AHEAD_MS_MAX && this.#node.replica.clockOffsets.areAhead(this.errorMs)
+  }
+
+  /** Peers take a start that lies a little in the future, also while the node stops, and then refuse an earlier one. */
+  #wouldOutdateNextStart(): boolean {
+    const startMs = startOfIncarnation(this.#node.replica.membership.self.incarnation)
+    const aheadMs = startMs - (this.#clock.nowMs() + this.errorMs)
+    return aheadMs >= 0 && aheadMs <= 2 * START_AHEAD_MS_MAX
   }
 
   #logIfAhead(): void {

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { MEMBERS_MAX, REFUSAL_MS, SEED_JOIN_TIMEOUT_MS } from '../../../cluster/resource-limits.ts'
+import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n1, n2, n3 } from '../../support/core/nodes.ts'
 import { VirtualCluster, type VirtualClusterOptions } from '../../support/core/virtual-cluster.ts'
@@ -73,7 +74,7 @@ describe('a joiner with a wrong clock', () => {
 
   it('joins when the time of its start has come', () => {
     const cluster = clusterWithoutLast()
-    startWithClock(cluster, n3, 6_000)
+    startWithClock(cluster, n3, 10_000)
     expect(refusedNodes(cluster)).toEqual([n3])
     cluster.settle()
     expect(refusedNodes(cluster)).toEqual([])
@@ -84,7 +85,7 @@ describe('a joiner with a wrong clock', () => {
     cluster.advance(10_000)
     cluster.kill(n2)
     startWithClock(cluster, n2, 0)
-    startWithClock(cluster, n3, -12_000)
+    startWithClock(cluster, n3, -16_000)
     expect(cluster.node(n3).replica.membership.record(n1)).toBeDefined()
     expect([stateOf(cluster, n3), refusedNodes(cluster)]).toEqual(['joining', [n3]])
   })
@@ -108,6 +109,60 @@ describe('a joiner with a wrong clock', () => {
     startWithClock(cluster, n2, 0)
     expect([stateOf(cluster, n2), refusedNodes(cluster)]).toEqual(['active', [n3]])
   })
+})
+
+it.each([3_000, -3_000])(
+  'no node objects to a joiner if one clock is wrong by %i ms',
+  (offsetMs) => {
+    const cluster = clusterWithoutLast({ nodes: 4 })
+    cluster.kill(n2)
+    startWithClock(cluster, n2, offsetMs)
+    startWithClock(cluster, 'n4' as NodeId, 0)
+    const events = cluster.ids.flatMap((id) => cluster.events(id))
+    expect(events.filter(({ type }) => type === 'peer_refused')).toEqual([])
+  },
+)
+
+describe.each([3, 10])('among %i nodes, the peers of 0.7.0 send no objection', (nodes) => {
+  const last = `n${nodes}` as NodeId
+
+  function joinWithClock(offsetMs: number): VirtualCluster {
+    const description = { rules: 'abc', gossipIntervalMs: 500, fanout: 3, release: '0.7.0' }
+    const cluster = clusterWithoutLast({ nodes, overrides: () => ({ description }) })
+    for (const id of cluster.ids.slice(0, -1))
+      vi.spyOn(refusalsOf(cluster, id), 'onSync').mockReturnValue()
+    startWithClock(cluster, last, offsetMs)
+    return cluster
+  }
+
+  it('and a joiner whose clock is ahead stays out until they take it', () => {
+    const cluster = joinWithClock(12_000)
+    expect(stateOf(cluster, last)).toBe('joining')
+    cluster.advance(2_000)
+    expect([refusedNodes(cluster), isEverExact(cluster, last)]).toEqual([[last], false])
+    cluster.advance(7_000)
+    expect([stateOf(cluster, last), reasonsOf(cluster, last)]).toEqual(['active', []])
+  })
+
+  it('and a joiner with the right clock is never refused', () => {
+    const cluster = joinWithClock(0)
+    expect(stateOf(cluster, last)).toBe('active')
+    expect(cluster.events(last).filter(({ type }) => type.endsWith('_refused'))).toEqual([])
+  })
+})
+
+it('a joiner needs no heartbeat of the last peer of 0.7.0', () => {
+  const description = { rules: 'abc', gossipIntervalMs: 500, fanout: 3, release: '0.7.0' }
+  const cluster = clusterWithoutLast({ descriptions: { n1: description } })
+  const node = cluster.node(n1)
+  const drain = node.drain.bind(node)
+  vi.spyOn(node, 'drain').mockImplementation((nowMs) => {
+    const effects = drain(nowMs)
+    const messages = effects.messages.filter(({ message }) => message.type !== 'heartbeat')
+    return { ...effects, messages }
+  })
+  startWithClock(cluster, n3, 0)
+  expect([stateOf(cluster, n3), reasonsOf(cluster, n3)]).toEqual(['active', []])
 })
 
 describe('a node without seeds that the others dial', () => {
@@ -147,11 +202,48 @@ it('a joiner stays out while its peers know a later process with its identity', 
 it('a member is refused when a later process has taken its identity', () => {
   const cluster = new VirtualCluster()
   cluster.advance(2_000)
-  const { self } = cluster.node(n3).replica.membership
-  const copy = { ...self, incarnation: self.incarnation + 1 }
-  for (const id of [n1, n2]) cluster.node(id).replica.membership.merge(copy, cluster.nowMs)
+  outdate(cluster, n3)
   cluster.advance(REFUSAL_MS + 2_000)
   expect([refusedNodes(cluster), isEverExact(cluster, n3)]).toEqual([[n3], false])
+})
+
+function outdate(cluster: VirtualCluster, id: NodeId): void {
+  const { self } = cluster.node(id).replica.membership
+  const later = { ...self, incarnation: self.incarnation + 1 }
+  for (const other of cluster.ids.filter((other) => other !== id))
+    cluster.node(other).replica.membership.merge(later, cluster.nowMs)
+}
+
+it('a member is refused, too, if the later process keeps ending its links', () => {
+  const cluster = new VirtualCluster()
+  cluster.advance(2_000)
+  outdate(cluster, n3)
+  const node = cluster.node(n3)
+  for (let round = 0; round < 4; round++) {
+    cluster.advance(2_000)
+    for (const peer of [n1, n2]) {
+      node.receive(peer, { type: 'link-down', isClosedByPeer: true }, cluster.nowMs)
+      node.tick(cluster.nowMs)
+      node.receive(peer, { type: 'link-up', protocolVersion: PROTOCOL_VERSION }, cluster.nowMs)
+    }
+  }
+  expect(refusedNodes(cluster)).toEqual([n3])
+  for (const id of [n1, n2]) cluster.kill(id)
+  cluster.advance(3 * REFUSAL_MS)
+  expect(reasonsOf(cluster, n3)).toEqual([])
+})
+
+it('a late heartbeat of a process that has restarted since then is no refusal', () => {
+  const cluster = new VirtualCluster()
+  cluster.advance(2_000)
+  const { incarnation } = cluster.node(n3).replica.membership.self
+  outdate(cluster, n3)
+  const node = cluster.node(n1)
+  const { view } = node.replica.membership.placement
+  const heartbeat = { incarnation, view, sentMs: cluster.nowMs, gossipSequence: 0 }
+  node.receive(n3, { type: 'heartbeat', needsSignOfLife: false, ...heartbeat }, cluster.nowMs)
+  node.tick(cluster.nowMs)
+  expect([refusalsOf(cluster, n1).rivals, reasonsOf(cluster, n1)]).toEqual([0, []])
 })
 
 it('a joiner stays out of a full cluster', () => {
@@ -207,6 +299,15 @@ describe('nodes that answer, but open no link', () => {
     expect([refusedNodes(cluster), isEverExact(cluster, n1)]).toEqual([[], true])
     cluster.advance(200)
     expect([refusedNodes(cluster), isEverExact(cluster, n1)]).toEqual([[n1], false])
+  })
+
+  it('do not refuse a node in service while they are only slow', () => {
+    const slow: string[] = []
+    const overrides = () => ({ listRefusedLinks: (isNew: boolean) => (isNew ? slow : []) })
+    const cluster = nodeWith([], { overrides })
+    slow.push('a', 'b')
+    cluster.advance(REFUSAL_MS + 100)
+    expect(refusedNodes(cluster)).toEqual([])
   })
 
   it('never refuse a node in service that has a peer', () => {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { RefusedLinks } from '../../../../cluster/libp2p/discovery/refused-links.ts'
-import { REFUSED_LINK_MS } from '../../../../cluster/libp2p/resource-limits.ts'
+import { REFUSED_AGAIN_MS, REFUSED_LINK_MS } from '../../../../cluster/libp2p/resource-limits.ts'
 import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
 import { compareNodeIds, type NodeId } from '../../../../crdt/node-id.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
@@ -19,7 +19,7 @@ describe('a transport', () => {
     const transport = await transports.start(name, { preSharedKey: keyOf('a'), ...options })
     const recorder = new Recorder(transport)
     const address = (transport.addresses[0] as string).replace(/\/p2p.*/, '')
-    return { transport, recorder, address, refused: () => transport.listRefusedLinks?.() ?? [] }
+    return { transport, recorder, address, refused: () => transport.listRefusedLinks?.(true) ?? [] }
   }
 
   test.each<[string, Partial<Libp2pTransportOptions>]>([
@@ -66,6 +66,15 @@ describe('a transport', () => {
     expect(node.refused()).toEqual([])
   })
 
+  test('does not list a member whose address another node has got', async () => {
+    const gone = await start('gone')
+    await transports.stop('gone')
+    const [heir, node] = [await start('heir'), await start('node')]
+    node.transport.addPeer(gone.transport.self, [heir.address])
+    await until('they are linked', () => node.recorder.isLinked(heir.transport.self))
+    expect(node.refused()).toEqual([])
+  })
+
   test('does not list a proxy behind which nothing runs', async () => {
     const [port = 0, closedPort = 0] = await freePorts(2)
     const proxy = new TcpProxy(port, closedPort)
@@ -82,8 +91,8 @@ test('a node with several addresses is listed once, until it is no longer dialle
   refused.onAnswer('/ip4/10.0.0.1/tcp/4001', 'a' as NodeId, 0)
   refused.onAnswer('/ip4/10.0.1.1/tcp/4001', 'a' as NodeId, 0)
   refused.onAnswer('/ip6/fd00::1/tcp/4001', undefined, 0)
-  expect(refused.list(REFUSED_LINK_MS)).toHaveLength(1)
-  expect(refused.list(REFUSED_LINK_MS + 1)).toEqual([])
+  expect(refused.list(REFUSED_LINK_MS, true)).toHaveLength(1)
+  expect(refused.list(REFUSED_LINK_MS + 1, true)).toEqual([])
 })
 
 test('a slow handshake counts only before the first link, and a timeout ends no refusal', () => {
@@ -93,5 +102,40 @@ test('a slow handshake counts only before the first link, and a timeout ends no 
   refused.onLinkUp('a' as NodeId)
   refused.onFailure(second, undefined, { isAnswered: true, isLate: true }, 0)
   refused.onFailure(first, undefined, { isAnswered: false, isLate: true }, 0)
-  expect(refused.list(0)).toEqual([first])
+  expect(refused.list(0, true)).toEqual([first])
+})
+
+describe('for a node in service', () => {
+  const ADDRESS = '/ip4/10.0.0.1/tcp/4001'
+  const peer = 'a' as NodeId
+
+  test('a node that starts slowly does not count', () => {
+    const refused = new RefusedLinks({ has: () => false, isConnected: () => true })
+    for (const nowMs of [0, 5_000, 10_000]) {
+      refused.onFailure(
+        '/ip4/10.0.0.2/tcp/4001',
+        undefined,
+        { isAnswered: true, isLate: true },
+        nowMs,
+      )
+      refused.onAnswer(ADDRESS, peer, nowMs)
+      expect(refused.list(nowMs, false)).toEqual([])
+    }
+  })
+
+  test.each<[string, (refused: RefusedLinks, nowMs: number) => void]>([
+    [
+      'handshakes',
+      (refused, nowMs) =>
+        refused.onFailure(ADDRESS, peer, { isAnswered: true, isLate: false }, nowMs),
+    ],
+    ['connections', (refused, nowMs) => refused.onAnswer(ADDRESS, peer, nowMs)],
+  ])('a node counts if it ends %s for longer than it takes to stop', (_, dial) => {
+    const refused = new RefusedLinks({ has: () => false, isConnected: () => false })
+    const lists = [0, 500, REFUSED_AGAIN_MS].map((nowMs) => {
+      dial(refused, nowMs)
+      return refused.list(nowMs, false)
+    })
+    expect(lists).toEqual([[], [], [ADDRESS]])
+  })
 })
