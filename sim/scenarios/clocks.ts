@@ -1,14 +1,26 @@
 import { nodesOf } from '../engine/experiment.ts'
-import { B, FAULT_AT_MS, hotKey, R, type Scenario, threeNodes } from './scenario.ts'
+import {
+  B,
+  FAULT_AT_MS,
+  flood,
+  hotKey,
+  R,
+  SAFETY_MS,
+  type Scenario,
+  threeNodes,
+} from './scenario.ts'
 
 /** A hot key whose owner has one clock offset, and all other nodes another. The owner has a fault. */
 function withOwnerClock(
   ownerOffsetMs: number,
   otherOffsetMs: number,
   fault: { readonly type: 'kill' } | { readonly type: 'clock-step'; readonly byMs: number },
+  loadFromMs = 0,
 ): Scenario['experiment'] {
   return hotKey(([node], cluster) => ({
-    faults: [{ atMs: FAULT_AT_MS, node, ...fault }],
+    safetyMs: loadFromMs + SAFETY_MS,
+    workload: [flood(loadFromMs, loadFromMs + SAFETY_MS)],
+    faults: [{ atMs: loadFromMs + FAULT_AT_MS, node, ...fault }],
     clockOffsetsMs: nodesOf(cluster).map((id) => (id === node ? ownerOffsetMs : otherOffsetMs)),
   }))
 }
@@ -52,16 +64,16 @@ const clockBack: Scenario = {
 }
 
 /**
- * The owner starts with a clock that is three seconds behind, which is then corrected. With a larger
- * error, it would still refuse its peers when the load begins, and not be ready.
+ * The owner starts with a clock that is ten seconds behind, which is then corrected. It is not ready
+ * while the start of its peers lies far in its future, so the load begins later than usual.
  */
 const correctedClock: Scenario = {
   name: 'clock-corrected',
-  description: "the owner's clock is 3 s behind at its start, and corrected later",
+  description: "the owner's clock is 10 s behind at its start, and corrected later",
   setting: threeNodes,
   formula: 'B: within the missing time the bucket is refilled',
   bound: () => B,
-  experiment: withOwnerClock(-3_000, 0, { type: 'clock-step', byMs: 3_000 }),
+  experiment: withOwnerClock(-10_000, 0, { type: 'clock-step', byMs: 10_000 }, 3_000),
 }
 
 /** Slices are numbered by wall-clock time, and wall clocks differ. */
