@@ -95,8 +95,7 @@ function describeRule(rule: RuleDefinition): Description {
   return definedFields({
     limits: isTiered(limits)
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
-      : renderLimits(limits),
-    'limits without grants': rule.zeroQuota && renderLimits(rule.zeroQuota),
+      : renderLimits(rule.zeroQuota ?? limits),
     'use in tiers': countsTiersTogether(rule) ? 'counted together' : undefined,
     'billing day': rule.billingDay?.text,
     mode: rule.mode,
@@ -136,10 +135,7 @@ function describeAdapt(adapt: NonNullable<RuleDefinition['adapt']>): string {
 }
 
 function describeLimits({ limits, zeroQuota }: TierDefinition): Description {
-  return definedFields({
-    limits: renderLimits(limits),
-    'limits without grants': zeroQuota && renderLimits(zeroQuota),
-  })
+  return definedFields({ limits: renderLimits(zeroQuota ?? limits) })
 }
 
 /** Returns one object for equal overrides, because a file can have thousands. */

@@ -130,7 +130,7 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
       ? [
           `tier ${limits.template.text}, otherwise ${limits.fallback}${limits.countsTogether ? ', counted together' : ''}`,
         ]
-      : limitTexts(limits, regions === 'each' ? ' per region' : '')
+      : limitTexts(rule.zeroQuota ?? limits, regions === 'each' ? ' per region' : '')
     if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))
     return texts.map((text, index) => (index === 0 ? [name, text, ...settings] : ['', text]))
   })
@@ -139,7 +139,10 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
   if (showsOvershoot) heading.push('OVERSHOOT')
   printTable(heading, rows, terminal)
   const tiersAndOverrides = [
-    ...definition.tiers.map(({ name, limits }) => [`tier ${name}`, renderLimits(limits)]),
+    ...definition.tiers.map(({ name, limits, zeroQuota }) => [
+      `tier ${name}`,
+      renderLimits(zeroQuota ?? limits),
+    ]),
     ...definition.overrides.map(({ rule, key, limits, expiresMs }) => {
       const until = expiresMs === undefined ? '' : ` until ${new Date(expiresMs).toISOString()}`
       return [`override of ${rule} for ${JSON.stringify(key)}`, `${renderLimits(limits)}${until}`]

@@ -72,8 +72,9 @@ function rulesWith(
  * them.
  */
 function limitsOfRule({ book }: ManagedLimits, name: string): string {
-  const { limits } = book.definitions.find((rule) => rule.name === name) ?? {}
-  return limits === undefined || isTiered(limits) ? '' : `, instead of ${renderLimits(limits)}`
+  const { limits, zeroQuota } = book.definitions.find((rule) => rule.name === name) ?? {}
+  if (limits === undefined || isTiered(limits)) return ''
+  return `, instead of ${renderLimits(zeroQuota ?? limits)}`
 }
 
 /** The same for a rule with tiers. Only checks name the tier of a key, so it lists them all. */
@@ -81,10 +82,11 @@ function suspendedTiers({ book }: ManagedLimits, name: string): readonly string[
   if (!book.definitions.some((rule) => rule.name === name && isTiered(rule.limits))) return []
   const { tiers } = book.definition
   const listed = tiers.slice(0, TIERS_LISTED_MAX)
-  const texts = listed.map((tier) => `${tier.name}: ${renderLimits(tier.limits)}`)
+  const texts = listed.map((tier) => `${tier.name}: ${renderLimits(tier.zeroQuota ?? tier.limits)}`)
   if (tiers.length > listed.length) texts.push(`and ${tiers.length - listed.length} more`)
   const hasQuotas = tiers.some(
-    ({ limits }) => typeof limits === 'object' && limits.some(calendarUnitOf),
+    ({ limits, zeroQuota }) =>
+      zeroQuota || (typeof limits === 'object' && limits.some(calendarUnitOf)),
   )
   return [
     `this suspends all limits of its tier, also after a change of tier (${texts.join('; ')})`,

@@ -1,11 +1,17 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { checkRules } from '../../../../src/cli/commands/rules/rules.ts'
 import { GrantEditor } from '../../../../src/control/managed/grants/grant-editor.ts'
 import type { GrantRequest } from '../../../../src/control/managed/grants/grant-period.ts'
 import { listGrants } from '../../../../src/control/managed/grants/grant-view.ts'
+import { limitsText } from '../../../../src/control/managed/views/limits-text.ts'
 import { createNode } from '../../../../src/index.ts'
+import { RecordedTerminal } from '../../../cli/recorded-terminal.ts'
 import { DisklessCluster } from '../../../support/backups/diskless-cluster.ts'
+import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 // Plans without included requests, on complete nodes in virtual time.
+
+const { write } = temporaryFolder()
 
 const ACME = { rule: 'api', key: 'acme' }
 const SINCE = '2026-01-17T09:30:00Z'
@@ -116,3 +122,20 @@ test('a grant without a tier names the tiers that stay blocked', async () => {
   })
   expect(await passing(cluster)).toBe(0)
 })
+
+test.for([
+  ['0/month', /^0\/month/],
+  ['0/s', /^blocked/],
+] as const)(
+  'only a plan on which nothing can pass is shown as blocked: %s',
+  async ([rate, text]) => {
+    const limits = [{ rate }]
+    const rules = { ...plans(limits), ...plain(limits), version: 1 }
+    const terminal = new RecordedTerminal()
+    await checkRules({ file: write('rules.json', JSON.stringify(rules)) }, terminal)
+    const shown = terminal.printed.flatMap(
+      (line) => /^(?:api|tier free) +(.*)/.exec(line)?.[1] ?? [],
+    )
+    expect([...shown, limitsText(limits)]).toEqual(Array(3).fill(expect.stringMatching(text)))
+  },
+)
