@@ -86,12 +86,19 @@ export class OldestWaiters {
       const question = { node: self, keys: asked.map(([key]) => this.#ownWaiter(key)) }
       const isSilent = this.#silentUntilMs.has(owner)
       const [report] = isSilent ? [] : (await queries.ask(WAITERS, question, owner)).reports
-      if (report === undefined) this.#silentUntilMs.set(owner, nowMs() + SILENCE_MS)
+      if (report === undefined) this.#onSilence(owner, nowMs())
       for (const [at, [, listeners]] of asked.entries()) {
         for (const listener of listeners) listener(report?.value[at] ?? undefined)
       }
     }
     this.#unasked.delete(owner)
+  }
+
+  /** An owner that has ended is never asked again, so its entry is removed here. */
+  #onSilence(owner: NodeId, nowMs: number): void {
+    for (const [other, untilMs] of this.#silentUntilMs)
+      if (untilMs <= nowMs) this.#silentUntilMs.delete(other)
+    this.#silentUntilMs.set(owner, nowMs + SILENCE_MS)
   }
 
   #ownWaiter(key: string): OwnWaiter {
