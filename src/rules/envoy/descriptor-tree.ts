@@ -15,25 +15,6 @@ export function findDomain(
   return (descriptorLimits as DescriptorDomains | undefined)?.levels.get(domain)
 }
 
-/** Where the configuration has limits. */
-export function configuredPaths(
-  limits: DescriptorLimits | undefined,
-): { readonly domain: string; readonly path: readonly string[] }[] {
-  const levels = (limits as DescriptorDomains | undefined)?.levels ?? []
-  return [...levels].flatMap(([domain, level]) => {
-    return limitsIn(level).map(({ path }) => ({ domain, path }))
-  })
-}
-
-function limitsIn({ keys, keyWildcards }: DescriptorLevel): DescriptorLimit[] {
-  const nodes = [...keys.values()].flatMap(({ exact, wildcards, others }) => {
-    return [...exact.values(), ...wildcards.map(({ node }) => node), ...(others ? [others] : [])]
-  })
-  return [...nodes, ...keyWildcards.map(({ node }) => node)].flatMap(({ limit, next }) => {
-    return [...(limit ? [limit] : []), ...(next ? limitsIn(next) : [])]
-  })
-}
-
 /**
  * The limits of Envoy's descriptors, found level by level. Each limit names the rule that counts
  * it.

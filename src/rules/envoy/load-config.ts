@@ -25,7 +25,7 @@ import {
 } from './config-files.ts'
 import { type ConfigShape, type DescriptorShape, shapeValidator } from './config-schema.ts'
 import type { ConfigOptions, ConfigSource } from './config-source.ts'
-import type { DescriptorDomains } from './descriptor-tree.ts'
+import { type DescriptorDomains, listDescriptorLimits } from './descriptor-tree.ts'
 
 export interface LoadedConfig {
   /** The limits as a rules file. It has no rules if there are no limits. */
@@ -125,7 +125,10 @@ export function compileConfig(
   const version = createHash('sha256')
     .update(JSON.stringify([...descriptors]))
     .digest('hex')
-  return { shape: buildRules(levels), domains: { levels, version } }
+  const paths = [...levels].flatMap(([domain, level]) => {
+    return Array.from(listDescriptorLimits(level), ({ path }) => ({ domain, path }))
+  })
+  return { shape: buildRules(levels), domains: { levels, version, paths } }
 }
 
 function findProblems(document: YamlDocument, value: unknown): Problem[] {

@@ -1,6 +1,5 @@
 import type { Counter } from 'prom-client'
 import type { DescriptorLimits } from '../../rules/definition.ts'
-import { configuredPaths } from '../../rules/envoy/descriptor-tree.ts'
 import type { Observations } from './histogram.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 
@@ -112,7 +111,7 @@ export class EnvoyMetrics {
 }
 
 function seriesIds(limits: DescriptorLimits | undefined): string[] {
-  return configuredPaths(limits).map(({ domain, path }) => JSON.stringify(labelsOf(domain, path)))
+  return (limits?.paths ?? []).map(({ domain, path }) => JSON.stringify(labelsOf(domain, path)))
 }
 
 /**

@@ -41,7 +41,7 @@ function createBook(): RuleBook {
   const levels = new Map([[DOMAIN, buildLevel([{ key: KEY, rate_limit: LIMIT }])]])
   return addConfig(
     NO_RULES,
-    { shape: buildRules(levels), domains: { levels, version: '' } },
+    { shape: buildRules(levels), domains: { levels, version: '', paths: [] } },
     DOMAIN,
   )
 }
