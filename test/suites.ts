@@ -3,7 +3,7 @@ import { basename, join, normalize } from 'node:path'
 
 // The name of a test file selects its suite. CONTRIBUTING.md describes the suites.
 
-type Suite = 'quick' | 'slow' | 'nightly' | 'release'
+type Suite = 'quick' | 'slow' | 'nightly' | 'release' | 'weekly'
 
 /** A suite also runs files of other suites, if their imports show that it gives them other cases. */
 const OTHER_CASES: Readonly<Partial<Record<string, { of: readonly Suite[]; imports: RegExp }>>> = {
@@ -14,7 +14,7 @@ const OTHER_CASES: Readonly<Partial<Record<string, { of: readonly Suite[]; impor
 /** The test files that a `--mode` leaves out. A file that one of the arguments names always runs. */
 export function filesOutside(mode: string, args: readonly string[]): string[] {
   const named = args
-    .filter((word) => /\.(slow|nightly|release|test)\b/.test(basename(word)))
+    .filter((word) => /\.(slow|nightly|release|weekly|test)\b/.test(basename(word)))
     .map((word) => normalize(word).replace(/:\d+$/, ''))
   return testFiles().filter((path) => {
     const file = join(import.meta.dirname, '..', path)
@@ -30,7 +30,7 @@ export function testFiles(): string[] {
 }
 
 function runsIn(mode: string, file: string): boolean {
-  const suite = (/\.(slow|nightly|release)\.test\.ts$/.exec(file)?.[1] ?? 'quick') as Suite
+  const suite = (/\.(slow|nightly|release|weekly)\.test\.ts$/.exec(file)?.[1] ?? 'quick') as Suite
   if (mode === 'all' || mode === suite) return true
   // The mode that Vitest has without the flag.
   if (mode === 'test') return suite === 'quick' || suite === 'slow'

@@ -1,7 +1,8 @@
 import { availableParallelism } from 'node:os'
-import { basename } from 'node:path'
+import { basename, relative } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { expectedSeconds, recordedTimes } from './runner/times.ts'
 import { filesOutside, testFiles } from './suites.ts'
 import { compiledSources } from './support/compiled-sources.ts'
 import { PATIENCE_MS } from './support/patience.ts'
@@ -18,10 +19,7 @@ const E2E = [
   'test/cluster/libp2p/lifecycle*.test.ts',
 ]
 
-/**
- * Nightly tests of real processes that pass on a busy machine, so they run beside the simulator.
- * The longest come first.
- */
+/** Nightly tests of real processes that pass on a busy machine, so they run beside the simulator. */
 const PATIENT = [
   'changed-limits',
   'alerts',
@@ -40,7 +38,7 @@ const PATIENT = [
 
 /**
  * Nightly tests that mostly wait, but need timely answers. They run beside each other, while nothing
- * else does. Long ones come first.
+ * else does.
  */
 const WAITING = [
   'envoy-quotas',
@@ -72,7 +70,10 @@ const WAITING = [
 ]
 
 /** These tests put nodes under full load, measure time, or build `dist/` again. */
-const ALONE = ['test/e2e/**/npm-start*.test.ts', 'test/!(release|bench)/**/*.release.test.ts']
+const ALONE = [
+  'test/e2e/**/npm-start*.test.ts',
+  'test/!(release|bench)/**/*.{release,weekly}.test.ts',
+]
 
 /** These mostly wait for nodes that start and stop. They run beside each other, like `WAITING`. */
 const UPGRADES = 'test/e2e/upgrade/**/*.slow.test.ts'
@@ -89,10 +90,6 @@ const BUILDS_OF_SUITE: Readonly<Partial<Record<string, readonly string[]>>> = {
   nightly: [BUILD_RELEASES, 'test/deploy/build-helm.ts'],
 }
 
-/** Files that take long. They start first, so that no core is idle at the end. */
-const LONG =
-  /\/(released-tests|regressions|bounds|config-stream|discovery|transport|seeds|snapshot-store)\.|\.nightly\./
-
 /**
  * Quick tests run much code for a short time, so V8 would spend up to a third of the processor time on
  * optimising it. Node 20 has only the expensive optimiser, which starts later with this budget.
@@ -102,17 +99,17 @@ const LESS_OPTIMISING = [
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : []),
 ]
 
+/** Long files start first, so that no core is idle at the end. */
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    // A worker is used again only while files of its project follow each other.
-    const rank = ({ project, moduleId }: TestSpecification) => {
-      if (project.name === 'unit') return LONG.test(moduleId) ? 1 : 2
-      if (project.name === 'upgrades') return LONG.test(moduleId) ? 3 : 4
-      const listed = [...PATIENT, ...WAITING]
-      const at = listed.findIndex((name) => moduleId.endsWith(`/${name}.nightly.test.ts`))
-      return at === -1 ? 0 : at - listed.length
-    }
-    return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other))
+    const recorded = recordedTimes(this.ctx.vite.config.mode)
+    const seconds = ({ moduleId }: TestSpecification) =>
+      expectedSeconds(recorded, relative('.', moduleId))
+    // A worker is used again only while files of `unit` follow each other.
+    const rank = ({ project }: TestSpecification) => Number(project.name === 'unit')
+    return (await super.sort(files)).toSorted(
+      (one, other) => rank(one) - rank(other) || seconds(other) - seconds(one),
+    )
   }
 }
 
@@ -134,6 +131,7 @@ export default defineConfig(({ mode }) => {
   const parallel = {
     ...patient,
     maxWorkers: availableParallelism() + (['quick', 'nightly'].includes(mode) ? 2 : 1),
+    sequence: { groupOrder: 2 },
   }
   /** Real processes run `dist/`, which is built first. */
   const globalSetup = ['test/e2e/fresh-build.ts']
@@ -145,7 +143,7 @@ export default defineConfig(({ mode }) => {
     ...patient,
     exclude: excluded,
     maxWorkers: availableParallelism() + 1,
-    sequence: { groupOrder: 1 },
+    sequence: { groupOrder: 3 },
   }
   const projects = [
     {
@@ -177,7 +175,7 @@ export default defineConfig(({ mode }) => {
       exclude: [...nightly([...PATIENT, ...WAITING]), ...excluded],
       globalSetup,
       fileParallelism: false,
-      sequence: { groupOrder: 2 },
+      sequence: { groupOrder: 4 },
     },
     {
       name: 'release',
@@ -186,7 +184,8 @@ export default defineConfig(({ mode }) => {
       testTimeout: 600_000,
       hookTimeout: 600_000,
       fileParallelism: false,
-      sequence: { groupOrder: 3 },
+      // The files that users get are tested first.
+      sequence: { groupOrder: 1 },
     },
   ]
   return {

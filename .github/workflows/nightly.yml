@@ -1,22 +1,29 @@
+# Runs each night, and after each merge.
 name: nightly
 
 on:
+  push:
+    branches: [main]
   schedule:
     - cron: "0 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
 
+concurrency: nightly-${{ github.ref }}
+
 jobs:
   test:
     runs-on: ubuntu-latest
-    # The suite takes at most 45 minutes. A new machine first builds Helm and other programs.
-    timeout-minutes: 75
+    # A new machine first builds Helm and other programs.
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         node: [20, 22, 24, 26]
+        shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -33,9 +40,9 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.x"
-      - run: npm run test:nightly
+      - run: npm run test:nightly -- --shard ${{ matrix.shard }}/4
         env:
-          TEST_BUDGET_MINUTES: 45
+          TEST_BUDGET_MINUTES: 30
 
   # All libraries are in the bundle, so `npm audit` of a user sees none of them.
   advisories:

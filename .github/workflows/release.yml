@@ -26,6 +26,14 @@ permissions:
 concurrency: release
 
 jobs:
+  # Only a commit on which every shard of every suite has passed is published.
+  ci:
+    uses: ./.github/workflows/ci.yml
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+  weekly:
+    uses: ./.github/workflows/weekly.yml
+
   build:
     runs-on: ubuntu-latest
     # The image contains Debian's libraries for both processors.
@@ -47,7 +55,7 @@ jobs:
         if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: apt-get update
-      - run: apt-get install --yes binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu python3-pip
+      - run: apt-get install --yes binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu libdeflate-tools python3-pip
       - run: npm ci --ignore-scripts
       - run: npm run release
       - uses: actions/upload-artifact@v7
@@ -59,14 +67,15 @@ jobs:
   test:
     needs: build
     runs-on: ${{ matrix.machine }}
-    timeout-minutes: 150
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         include:
-          - machine: ubuntu-latest
-          - machine: ubuntu-24.04-arm
-            tests: executable
+          - { machine: ubuntu-latest, tests: --shard 1/3 }
+          - { machine: ubuntu-latest, tests: --shard 2/3 }
+          - { machine: ubuntu-latest, tests: --shard 3/3 }
+          - { machine: ubuntu-24.04-arm, tests: executable }
     steps:
       - uses: actions/checkout@v6
         with:
@@ -92,7 +101,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: test
+    needs: [ci, nightly, weekly, test]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:
@@ -178,7 +187,7 @@ jobs:
   # The same steps without the rights to publish.
   dry-run:
     if: github.event_name != 'push'
-    needs: test
+    needs: [ci, nightly, weekly, test]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     env: *env

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { PlantedTree, type Sources } from '../../guards/planted-tree.ts'
 import { readSource, SMALLEST_SOURCES } from '../../support/installation/smallest-sources.ts'
@@ -12,11 +13,16 @@ const CONFIGURATION = [
   'vitest.config',
   'suites',
   'e2e/fresh-build',
+  ...['file-result', 'progress', 'release-table', 'run-suite', 'shards', 'times'].map(
+    (name) => `runner/${name}`,
+  ),
   'support/address-space',
   'support/compiled-sources',
   'support/fixed-seed',
+  'support/installation/built-release',
   'support/patience',
   'support/property-runs',
+  'support/repository-copy',
   'support/run-folder',
 ]
 /** The planted tests need none of the programs that these build. */
@@ -33,14 +39,26 @@ function npmTest(sources: Sources, flags: readonly string[] = [], args: readonly
   return runInTree(sources, [process.execPath, ...flags, 'scripts/test.mjs', ...args])
 }
 
-function runInTree(
-  sources: Sources,
-  [program = '', ...words]: readonly string[],
-): { status: number | null; lines: string[] } {
+interface Ending {
+  readonly status: number | null
+  readonly lines: string[]
+}
+
+function runInTree(sources: Sources, command: readonly string[]): Ending {
+  return runIn(plant(sources), command)
+}
+
+function plant(sources: Sources): string {
   tree = new PlantedTree({ ...SMALLEST_SOURCES, ...tests, ...sources })
-  const env = Object.entries(process.env).filter(([name]) => !/^(VITEST|TEST|NODE_ENV)/.test(name))
+  return tree.root
+}
+
+function runIn(root: string, [program = '', ...words]: readonly string[]): Ending {
+  const env = Object.entries(process.env).filter(
+    ([name]) => !/^(VITEST|TEST|NODE_ENV|WEIR)/.test(name),
+  )
   const { status, stdout } = spawnSync(program, words, {
-    cwd: tree.root,
+    cwd: root,
     encoding: 'utf8',
     env: Object.fromEntries(env),
   })
@@ -141,9 +159,11 @@ test.each([
     ['--mode', 'release'],
     ['install.release', 'partly.nightly'],
   ],
+  [['--mode', 'weekly'], ['bench.weekly']],
   [
     ['--mode', 'all'],
     [
+      'bench.weekly',
       'install.release',
       'long.slow',
       'partly.nightly',
@@ -169,9 +189,94 @@ test.each([
     'test/part/partly.nightly.test.ts': `import './nightly-sample.ts'\n${skipped}`,
     'test/part/install.release.test.ts': skipped,
     'test/part/long.slow.test.ts': skipped,
+    'test/part/bench.weekly.test.ts': skipped,
+    'release/SHA256SUMS': '',
     'test/part/timed.nightly.test.ts': skipped,
   }
   const { lines } = npmTest(sources, [], args)
   const run = lines.flatMap((line) => /^skipped: test\/part\/(.*)\.test\.ts/.exec(line)?.[1] ?? [])
   expect(run.sort()).toEqual(expected)
+})
+
+/** A test that adds its name to `ran.log`, and runs `code` if `fault.log` exists. */
+function logging(name: string, code = 'return'): string {
+  return `import { appendFileSync, existsSync } from 'node:fs'
+${vitest}
+test('runs', () => {
+  appendFileSync('ran.log', '${name} ')
+  if (existsSync('fault.log')) ${code}
+  expect(1).toBe(1)
+})`
+}
+
+/** A clone with three files that run one after the other. The second has the fault. */
+function longSuite(suite: string, fault: string) {
+  const path = (name: string) => `test/e2e/${name}.${suite}.test.ts`
+  const root = plant({
+    '.gitignore': readSource('.gitignore'),
+    'release/SHA256SUMS': 'first',
+    'fault.log': '',
+    [`test/runner/times/${suite}.txt`]: `9 ${path('a')}\n8 ${path('b')}\n7 ${path('c')}`,
+    [path('a')]: logging('a'),
+    [path('b')]: logging('b', fault),
+    [path('c')]: logging('c'),
+  })
+  runIn(root, ['git', 'init', '--quiet'])
+  const run = (...args: string[]) => {
+    writeFileSync(join(root, 'ran.log'), '')
+    const { lines } = runIn(root, [process.execPath, 'scripts/test.mjs', '--mode', suite, ...args])
+    return { lines, ran: readFileSync(join(root, 'ran.log'), 'utf8').trim() }
+  }
+  return { root, run, repair: () => rmSync(join(root, 'fault.log')) }
+}
+
+test('a killed run continues where it was, and the run after a complete one begins again', () => {
+  const kill = 'for (const pid of [process.ppid, process.pid]) process.kill(pid, 9)'
+  const { run, repair } = longSuite('nightly', kill)
+  expect(run().ran).toBe('a b')
+  repair()
+  const { ran, lines } = run()
+  expect(ran).toBe('b c')
+  expect(lines).toContain('weir: 1 of 3 files have already passed on this tree')
+  expect(lines.at(-1), lines.join('\n')).toBe('3 passed, 0 failed')
+  expect(run().ran).toBe('a b c')
+})
+
+test('after a failure only the failed file runs, until a source or the release changes', () => {
+  const { root, run } = longSuite('release', "throw new Error('wrong')")
+  expect(run().ran).toBe('a b c')
+  const { ran, lines } = run()
+  expect(ran).toBe('b')
+  expect(lines.at(-1), lines.join('\n')).toBe('2 passed, 1 failed')
+  writeFileSync(join(root, 'release/SHA256SUMS'), 'second')
+  expect(run().ran).toBe('a b c')
+  writeFileSync(join(root, 'README.md'), '# Changed\n')
+  expect(run().ran).toBe('a b c')
+})
+
+test('an error that no test catches is not forgotten by the next run', () => {
+  const { run } = longSuite('nightly', "void Promise.reject(new Error('lost'))")
+  for (const { lines } of [run(), run()]) expect(lines).toContain('failed: unhandled: lost')
+})
+
+test('shards together run each file once', () => {
+  const { run } = longSuite('weekly', 'return')
+  expect([run('--shard', '1/2').ran, run('--shard=2/2').ran]).toEqual(['a', 'b c'])
+  expect(run('--shard', '3/2').lines).toContain(
+    'failed: --shard 3/2 is no shard: 2/4 is the second of four',
+  )
+})
+
+test('a suite that has outgrown its budget fails, until its times are recorded again', () => {
+  const root = plant({
+    'test/long.test.ts': `import { test } from 'vitest'
+
+test('takes long', () => new Promise((done) => setTimeout(done, 5_000)))`,
+  })
+  const command = ['env', 'TEST_BUDGET_MINUTES=0', process.execPath, 'scripts/test.mjs']
+  expect(runIn(root, command).lines.join('\n')).toMatch(
+    /^failed: the suite has outgrown its budget, most of all test\/long.test.ts/m,
+  )
+  expect(runIn(root, [...command, '--record']).status).toBe(0)
+  expect(runIn(root, command).status).toBe(0)
 })

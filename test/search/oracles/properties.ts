@@ -7,9 +7,12 @@ import { startVitest } from '../vitest-process.ts'
 const PARTS = 17
 const IMPORTS = /('fast-check|\/(lattice-laws|property-runs)\.ts)'$/m
 
-/** Nightly and release tests are left out, because they need other programs. */
+/** The longer suites are left out, because they need other programs. */
 const FILES = testFiles()
-  .filter((path) => !/\.(nightly|release)\./.test(path) && IMPORTS.test(readFileSync(path, 'utf8')))
+  .filter(
+    (path) =>
+      !/\.(nightly|release|weekly)\./.test(path) && IMPORTS.test(readFileSync(path, 'utf8')),
+  )
   .sort()
 
 /** An experiment is a list of test files. fast-check shortens the input of a property itself. */
