@@ -5,11 +5,12 @@ import { basename, join, normalize } from 'node:path'
 
 type Suite = 'quick' | 'slow' | 'nightly' | 'release' | 'weekly'
 
-/** A suite also runs files of other suites, if their imports show that it gives them other cases. */
-const OTHER_CASES: Readonly<Partial<Record<string, { of: readonly Suite[]; imports: RegExp }>>> = {
-  slow: { of: ['quick'], imports: /\/quick-sample\.ts'$/m },
-  release: { of: ['nightly'], imports: /\/nightly-sample\.ts'$/m },
+/** A suite also runs the files of shorter suites that leave cases to it, as their imports show. */
+const OTHER_CASES: Readonly<Partial<Record<string, readonly Suite[]>>> = {
+  nightly: ['quick', 'slow'],
+  release: ['nightly'],
 }
+const LEAVES_CASES = /\/(quick-sample|main-cases)\.ts'$/m
 
 /** The test files that a `--mode` leaves out. A file that one of the arguments names always runs. */
 export function filesOutside(mode: string, args: readonly string[]): string[] {
@@ -34,6 +35,7 @@ function runsIn(mode: string, file: string): boolean {
   if (mode === 'all' || mode === suite) return true
   // The mode that Vitest has without the flag.
   if (mode === 'test') return suite === 'quick' || suite === 'slow'
-  const other = OTHER_CASES[mode]
-  return other?.of.includes(suite) === true && other.imports.test(readFileSync(file, 'utf8'))
+  return (
+    OTHER_CASES[mode]?.includes(suite) === true && LEAVES_CASES.test(readFileSync(file, 'utf8'))
+  )
 }

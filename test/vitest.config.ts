@@ -21,19 +21,26 @@ const E2E = [
 
 /** Nightly tests of real processes that pass on a busy machine, so they run beside the simulator. */
 const PATIENT = [
-  'changed-limits',
+  'advisories',
   'alerts',
-  'ordinary-events',
+  'budgets',
+  'build',
+  'changed-limits',
+  'config-stream',
+  'count-failed',
+  'demo-convergence',
   'first-steps',
+  'managed-limits',
+  'missing-node',
   'npm-search',
   'npm-test',
-  'build',
-  'sim-examples',
-  'rollouts',
-  'missing-node',
-  'budgets',
-  'managed-limits',
+  'ordinary-events',
   'other-languages',
+  'recovery',
+  'returned-tokens',
+  'rollouts',
+  'sim-examples',
+  'sim-threads',
 ]
 
 /**
@@ -41,32 +48,32 @@ const PATIENT = [
  * else does.
  */
 const WAITING = [
-  'envoy-quotas',
-  'proxy-failures',
-  'python-greenlets',
-  'python-asyncio',
-  'fetch-runtimes',
-  'provider-recipe',
-  'history',
-  'monitoring',
-  'six-questions',
-  'workers',
-  'guide-commands',
-  'envoy-quota-filter',
-  'envoy-quota-changes',
   'adaptive-limits',
+  'demo-page',
+  'dev-ports',
+  'envoy',
+  'envoy-quota-changes',
+  'envoy-quota-filter',
+  'envoy-quotas',
+  'fetch-runtimes',
+  'fragments',
+  'gateways',
+  'guide-commands',
+  'history',
   'key-rotation',
+  'monitoring',
   'outsiders',
   'pods',
-  'demo-page',
+  'provider-recipe',
   'proxies',
-  'gateways',
-  'envoy',
-  'fragments',
+  'proxy-failures',
   'proxy-headers',
+  'python-asyncio',
+  'python-greenlets',
+  'six-questions',
   'trial-envoy',
   'trial-proxies',
-  'dev-ports',
+  'workers',
 ]
 
 /** These tests put nodes under full load, measure time, or build `dist/` again. */
@@ -75,7 +82,7 @@ const ALONE = [
   'test/!(release|bench)/**/*.{release,weekly}.test.ts',
 ]
 
-/** These mostly wait for nodes that start and stop. They run beside each other, like `WAITING`. */
+/** These need the builds of earlier releases. */
 const UPGRADES = 'test/e2e/upgrade/**/*.slow.test.ts'
 
 const nightly = (names: readonly string[]) => names.map((name) => `${REAL}/${name}.nightly.test.ts`)
@@ -130,7 +137,7 @@ export default defineConfig(({ mode }) => {
   // More files at a time than there are cores, because many tests wait.
   const parallel = {
     ...patient,
-    maxWorkers: availableParallelism() + (['quick', 'nightly'].includes(mode) ? 2 : 1),
+    maxWorkers: availableParallelism() + 2,
     sequence: { groupOrder: 2 },
   }
   /** Real processes run `dist/`, which is built first. */
@@ -163,9 +170,10 @@ export default defineConfig(({ mode }) => {
     },
     { ...waiting, name: 'waiting', include: nightly(WAITING), globalSetup },
     {
-      ...waiting,
+      ...parallel,
       name: 'upgrades',
       include: [UPGRADES],
+      exclude: excluded,
       globalSetup: [...globalSetup, BUILD_RELEASES],
     },
     {

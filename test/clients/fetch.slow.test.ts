@@ -2,14 +2,18 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseSync } from 'rolldown/utils'
 import { expect, test } from 'vitest'
+import { runsAllCases } from '../support/main-cases.ts'
 import { playScenarios } from './play-scenarios.ts'
 
 const player = join(import.meta.dirname, 'javascript-player.mjs')
 
-playScenarios('weir/fetch on Node', {
-  command: async () => [process.execPath, player, 'fetch'],
-  lacks: ['own connections'],
-})
+// It shares routing and answers with `weir/client`, which plays them in each run.
+if (runsAllCases()) {
+  playScenarios('weir/fetch on Node', {
+    command: async () => [process.execPath, player, 'fetch'],
+    lacks: ['own connections'],
+  })
+}
 
 test('the bundle of weir/fetch imports only its own files, and uses no global of Node', () => {
   const files = new Set(['./fetch.js'])

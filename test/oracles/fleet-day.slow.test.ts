@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
+import { mainCases, runsAllCases } from '../support/main-cases.ts'
 import { playDay } from './fleet-day/day.ts'
 
-test.each([1, 2, 3, 4])(
+test.each(mainCases(1, [1, 2, 3, 4]))(
   'customers notice nothing of day %i of up to 16 pods',
   (seed) => {
     const { steps, violations } = playDay(seed, 16)
@@ -10,10 +11,12 @@ test.each([1, 2, 3, 4])(
   120_000,
 )
 
-test.each([
-  { seed: 2, overshoot: 3 },
-  { seed: 4, overshoot: 20 },
-])(
+test.each(
+  mainCases(1, [
+    { seed: 2, overshoot: 3 },
+    { seed: 4, overshoot: 20 },
+  ]),
+)(
   'day $seed keeps the bounds of an overshoot of $overshoot',
   ({ seed, overshoot }) => {
     const { steps, violations, admittedAtOnce } = playDay(seed, 16, overshoot)
@@ -23,19 +26,23 @@ test.each([
   120_000,
 )
 
-test('the counts of pods that were replaced in a split last if the other side returns in two waves', () => {
-  const { steps, violations } = playDay(739_813_821, 20)
-  expect(steps.join('; ')).toContain('deploy to 12; blue-green to 10; heal')
-  expect(violations).toEqual([])
-}, 240_000)
+if (runsAllCases()) {
+  test('the counts of pods that were replaced in a split last if the other side returns in two waves', () => {
+    const { steps, violations } = playDay(739_813_821, 20)
+    expect(steps.join('; ')).toContain('deploy to 12; blue-green to 10; heal')
+    expect(violations).toEqual([])
+  }, 240_000)
+}
 
 test('a token counts once if the history of its bucket arrives before its count', () => {
   const { steps, violations } = playDay(248_894_307, 9, 1)
   expect(violations, steps.join('; ')).toEqual([])
 }, 120_000)
 
-test('deployments in a split lose only the reports that the split has cut off', () => {
-  const { steps, violations } = playDay(704_691_000, 60, 13)
-  expect(steps.join('; ')).toContain('split off 7 with stale DNS; deploy to 7; deploy to 8; heal')
-  expect(violations).toEqual([])
-}, 240_000)
+if (runsAllCases()) {
+  test('deployments in a split lose only the reports that the split has cut off', () => {
+    const { steps, violations } = playDay(704_691_000, 60, 13)
+    expect(steps.join('; ')).toContain('split off 7 with stale DNS; deploy to 7; deploy to 8; heal')
+    expect(violations).toEqual([])
+  }, 240_000)
+}

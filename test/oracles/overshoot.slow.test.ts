@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
+import { mainCases } from '../support/main-cases.ts'
 import { playNumbers } from './overshoot/numbers.ts'
 import { playOvershoot } from './overshoot/play.ts'
 import { ScalingFleet } from './overshoot/scaling.ts'
 
-test.each([1, 3, 10, 13, 17, 19])(
+test.each(mainCases(2, [1, 3, 10, 13, 17, 19]))(
   'greedy customers get exactly the overshoot, and each token counts once: seed %i',
   (seed) => {
     const { setting, steps, violations, largestExcess, admittedAtOnce } = playOvershoot(seed, 12)
@@ -26,7 +27,7 @@ test.each([
   120_000,
 )
 
-test.each([3, 4, 6, 13])(
+test.each(mainCases(1, [3, 4, 6, 13]))(
   'with tokens for each node, greedy customers get exactly the bound while pods are replaced: seed %i',
   (seed) => {
     const { steps, violations, isBoundReached } = playOvershoot(seed, 16, true)

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SnapshotStore } from '../../src/runtime/snapshots/snapshot-store.ts'
 import { playModel } from '../model/random-sequences.ts'
+import { runsAllCases } from '../support/main-cases.ts'
 import { expectJudgedShare, runOracle, TIMEOUT_MS } from './run-oracle.ts'
 import { periodsModel } from './sum/periods/play.ts'
 import { sumModel } from './sum/sum-model.ts'
@@ -14,26 +15,28 @@ test(
   TIMEOUT_MS,
 )
 
-test(
-  'what is used is the sum of the running period, while periods and zones change',
-  async () => {
-    await runOracle('sum', periodsModel([1, 2, 3]), { firstSeed: 1, sequences: 30 })
-  },
-  TIMEOUT_MS,
-)
+if (runsAllCases()) {
+  test(
+    'what is used is the sum of the running period, while periods and zones change',
+    async () => {
+      await runOracle('sum', periodsModel([1, 2, 3]), { firstSeed: 1, sequences: 30 })
+    },
+    TIMEOUT_MS,
+  )
 
-test(
-  'use adds up above 16 nodes, where no node has all counts',
-  async () => {
-    const model = sumModel({
-      nodes: [18],
-      rules: ['gains-apart'],
-      arrivals: ['node-by-node', 'run-time'],
-    })
-    await runOracle('sum', model, { firstSeed: 1, sequences: 2 })
-  },
-  TIMEOUT_MS,
-)
+  test(
+    'use adds up above 16 nodes, where no node has all counts',
+    async () => {
+      const model = sumModel({
+        nodes: [18],
+        rules: ['gains-apart'],
+        arrivals: ['node-by-node', 'run-time'],
+      })
+      await runOracle('sum', model, { firstSeed: 1, sequences: 2 })
+    },
+    TIMEOUT_MS,
+  )
+}
 
 test(
   'the oracle finds a node that ignores its snapshot, and reports only three steps',

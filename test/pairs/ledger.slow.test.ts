@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Checks } from '../../src/runtime/checks/checks.ts'
 import { playModel } from '../model/random-sequences.ts'
+import { runsAllCases } from '../support/main-cases.ts'
 import { drawWithGrants, FIRST_OVERSHOOT_SEED } from './ledger/draw-sequence.ts'
 import { LEDGER } from './ledger/ledger-model.ts'
 import { play } from './ledger/play.ts'
@@ -35,7 +36,11 @@ test('the ledger finds a wrong count, and reports the steps that it needs', asyn
 })
 
 test('grants raise a month beside the other features', async () => {
-  const seeds = { firstSeed: FIRST_OVERSHOOT_SEED, sequences: 20, isBrief: true }
+  const seeds = {
+    firstSeed: FIRST_OVERSHOOT_SEED,
+    sequences: runsAllCases() ? 20 : 4,
+    isBrief: true,
+  }
   const { failures } = await playModel({ ...LEDGER, draw: drawWithGrants }, seeds)
   expect(failures.join('\n')).toBe('')
 }, 120_000)

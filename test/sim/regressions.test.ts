@@ -4,7 +4,7 @@ import { ORACLES } from '../../sim/checkers/all.ts'
 import { readExperiment } from '../../sim/command/experiment-file.ts'
 import { runWithBound } from '../../sim/swarm/run-with-bound.ts'
 
-// Short saved experiments, each of another invariant. `regressions.slow.test.ts` runs all of them.
+// Short saved experiments, each of another invariant. `regressions.slow.test.ts` has all of them.
 
 const SAMPLE = ['1-60000906', '5-3001056', '8-800013', '19-34', '21-1000269', '28-1000457']
 

@@ -1,5 +1,5 @@
 // `npm test` runs a sample of many similar cases. A test file that imports this module is also a part
-// of `npm run test:slow`, which runs all of them.
+// of `npm run test:nightly`, which runs all of them.
 
 const ONE_OF = process.env.TEST_SUITE === 'quick' ? 10 : 1
 

@@ -4,6 +4,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { DEMO, settledCluster, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
+import { mainCases } from '../../support/main-cases.ts'
 
 const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1)
 const RUN_MS = 10_000
@@ -148,14 +149,17 @@ class FaultRun {
 }
 
 describe('a run with random faults', () => {
-  it.each(SEEDS)('answers every check and leaves all replicas equal (seed %d)', (seed) => {
-    const faultRun = new FaultRun(seed)
-    faultRun.run()
-    faultRun.heal()
-    expect(faultRun.answered).toBeGreaterThan(1_000)
-    faultRun.cluster.until(() => new Set(faultRun.countsByNode()).size === 1, 60_000)
-    expect(faultRun.countsByNode()[0]).not.toBe('')
-  })
+  it.each(mainCases(10, SEEDS))(
+    'answers every check and leaves all replicas equal (seed %d)',
+    (seed) => {
+      const faultRun = new FaultRun(seed)
+      faultRun.run()
+      faultRun.heal()
+      expect(faultRun.answered).toBeGreaterThan(1_000)
+      faultRun.cluster.until(() => new Set(faultRun.countsByNode()).size === 1, 60_000)
+      expect(faultRun.countsByNode()[0]).not.toBe('')
+    },
+  )
 })
 
 describe('a run without faults', () => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { PATIENT_FORWARDS, repeatIfLate } from '../../support/processes/late-owners.ts'
 import { keyOwnedBy } from '../../support/processes/real-cluster.ts'
 import { endNode, type RealNode } from '../../support/processes/real-node.ts'
@@ -105,13 +106,15 @@ test('a settlement returns no tokens that a reset has returned', async () => {
   }
 })
 
-test.each(['SIGTERM', 'SIGKILL'] as const)('also if the owner ends by %s', async (signal) => {
-  const owner = cluster.live.at(-1) as RealNode
-  const key = await keyOwnedBy(owner, 'jobs', signal)
-  const isReturned = await returnsTwice(key, owner, async () => {
-    await cluster.nextGossipOf(owner, 'tokens')
-    await endNode(owner, signal)
-    await cluster.settled(cluster.live.length)
+if (runsAllCases()) {
+  test.each(['SIGTERM', 'SIGKILL'] as const)('also if the owner ends by %s', async (signal) => {
+    const owner = cluster.live.at(-1) as RealNode
+    const key = await keyOwnedBy(owner, 'jobs', signal)
+    const isReturned = await returnsTwice(key, owner, async () => {
+      await cluster.nextGossipOf(owner, 'tokens')
+      await endNode(owner, signal)
+      await cluster.settled(cluster.live.length)
+    })
+    expect(isReturned).toBe(false)
   })
-  expect(isReturned).toBe(false)
-})
+}

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { startWeir, WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import { outputOf } from '../../cli/command-output.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import {
@@ -59,53 +60,55 @@ test('running nodes follow the steps of the manual, and keep all counts and link
   expect(unlinked()).toEqual([])
 })
 
-test('a linked node that has only the removed key is cut off, and the others stay linked', async () => {
-  // The last nodes know enough members to open direct links.
-  const cluster = await clusterOfTest(4, QUOTA_RULES, HASHED_LIMITS)
-  const nodes = cluster.live
-  const [first] = nodes as [RealNode]
-  const holder = await cluster.launch('holder', first.peer, keepSecret(cluster, 'old.key'))
-  await cluster.settled(5)
-  // A node that is cut off takes its last counts with it, as in a crash.
-  const keys = await Promise.all(nodes.map((node) => keyOwnedBy(node, 'quota', node.name)))
-  const customers = await Customers.start(nodes, keys)
-  const unlinked = watchPeers(nodes, 'link_down')
-  const cutOff = watchPeers(nodes, 'peer_key_removed')
+if (runsAllCases()) {
+  test('a linked node that has only the removed key is cut off, and the others stay linked', async () => {
+    // The last nodes know enough members to open direct links.
+    const cluster = await clusterOfTest(4, QUOTA_RULES, HASHED_LIMITS)
+    const nodes = cluster.live
+    const [first] = nodes as [RealNode]
+    const holder = await cluster.launch('holder', first.peer, keepSecret(cluster, 'old.key'))
+    await cluster.settled(5)
+    // A node that is cut off takes its last counts with it, as in a crash.
+    const keys = await Promise.all(nodes.map((node) => keyOwnedBy(node, 'quota', node.name)))
+    const customers = await Customers.start(nodes, keys)
+    const unlinked = watchPeers(nodes, 'link_down')
+    const cutOff = watchPeers(nodes, 'peer_key_removed')
 
-  for (const [at, step] of STEPS.entries()) {
-    await weir('keyring', step, cluster.secretFile)
-    await within(PATIENCE_MS, async () =>
-      nodes.every((node) => eventsOf(node, 'keyring_changed').length > at),
-    )
-    if (step !== 'add') continue
-    const wait = ['keyring', 'wait', cluster.secretFile, '--admin', first.admin, '--timeout', '0']
-    expect((await outputOf(...wait)).join('\n')).toMatch(/^unwell\n.*holder/s)
-  }
+    for (const [at, step] of STEPS.entries()) {
+      await weir('keyring', step, cluster.secretFile)
+      await within(PATIENCE_MS, async () =>
+        nodes.every((node) => eventsOf(node, 'keyring_changed').length > at),
+      )
+      if (step !== 'add') continue
+      const wait = ['keyring', 'wait', cluster.secretFile, '--admin', first.admin, '--timeout', '0']
+      expect((await outputOf(...wait)).join('\n')).toMatch(/^unwell\n.*holder/s)
+    }
 
-  await within(PATIENCE_MS, () => hasNoLinks(holder))
-  await within(PATIENCE_MS, async () => eventsOf(holder, 'handshake_failed').length > 0)
-  expect(await hasNoLinks(holder)).toBe(true)
-  const { id } = await clusterOf(holder)
-  await endNode(holder, 'SIGKILL')
-  await customers.expectExact()
-  expect([unlinked(), cutOff()]).toEqual([[id], [id]])
-})
+    await within(PATIENCE_MS, () => hasNoLinks(holder))
+    await within(PATIENCE_MS, async () => eventsOf(holder, 'handshake_failed').length > 0)
+    expect(await hasNoLinks(holder)).toBe(true)
+    const { id } = await clusterOf(holder)
+    await endNode(holder, 'SIGKILL')
+    await customers.expectExact()
+    expect([unlinked(), cutOff()]).toEqual([[id], [id]])
+  })
 
-test('each worker follows the file, and a command in its container reads the wanted keys from a pipe', async () => {
-  const cluster = await emptyCluster(QUOTA_RULES)
-  const { process: parent, announcement } = await startWeir<{ workers: { admin: string }[] }>([
-    ...['serve', '--json', '--workers', '2', '--rules', cluster.rulesFile],
-    ...['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
-    ...['--secret-file', cluster.secretFile],
-  ])
-  onTestFinished(() => stopProcess(parent, 'SIGKILL'))
-  const { admin } = announcement.workers[0] as { admin: string }
-  await within(PATIENCE_MS, async () => reachedMembers(await clusterOf({ admin })) === 2)
-  for (const step of STEPS) {
-    await weir('keyring', step, cluster.secretFile)
-    const words = [WEIR_COMMAND, 'keyring', 'wait', '-', '--admin', admin]
-    const waiting = promisify(execFile)(process.execPath, words)
-    waiting.child.stdin?.end(readFileSync(cluster.secretFile))
-    expect((await waiting).stdout).toMatch(/^all 2 nodes: primary key/)
-  }
-})
+  test('each worker follows the file, and a command in its container reads the wanted keys from a pipe', async () => {
+    const cluster = await emptyCluster(QUOTA_RULES)
+    const { process: parent, announcement } = await startWeir<{ workers: { admin: string }[] }>([
+      ...['serve', '--json', '--workers', '2', '--rules', cluster.rulesFile],
+      ...['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0', '--peer-listen', '127.0.0.1:0'],
+      ...['--secret-file', cluster.secretFile],
+    ])
+    onTestFinished(() => stopProcess(parent, 'SIGKILL'))
+    const { admin } = announcement.workers[0] as { admin: string }
+    await within(PATIENCE_MS, async () => reachedMembers(await clusterOf({ admin })) === 2)
+    for (const step of STEPS) {
+      await weir('keyring', step, cluster.secretFile)
+      const words = [WEIR_COMMAND, 'keyring', 'wait', '-', '--admin', admin]
+      const waiting = promisify(execFile)(process.execPath, words)
+      waiting.child.stdin?.end(readFileSync(cluster.secretFile))
+      expect((await waiting).stdout).toMatch(/^all 2 nodes: primary key/)
+    }
+  })
+}

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { startWeir, WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import type { WorkersAnnouncement } from '../../../src/cli/server/serve-context.ts'
 import { loseAndRestore } from '../../support/backups/lost-cluster.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { HASHED_LIMITS, QUOTA_RULES, weir } from '../../support/processes/key-change.ts'
@@ -19,24 +20,26 @@ async function shell({ folder }: RealCluster, { admin }: { admin: string }, line
   return promisify(execFile)('sh', ['-ec', `${define}\n${lines}`], { cwd: folder })
 }
 
-test('the steps of the manual bring quotas and limits back, also after a change of the key', {
-  timeout: 6 * PATIENCE_MS,
-}, async () => {
-  const cluster = await clusterOfTest(3, QUOTA_RULES, HASHED_LIMITS)
-  await loseAndRestore(cluster, {
-    backup: (node) =>
-      shell(cluster, node, example('docs/operation/backups.md', 'sh', 'weir backup')),
-    async meanwhile() {
-      for (const step of ['add', 'use', 'remove']) await weir('keyring', step, cluster.secretFile)
-    },
-    newNodes: 2,
-    flags: HASHED_LIMITS,
-    async restore(node) {
-      await weir('backup', join(cluster.folder, 'backups'), '--keep', '1', '--admin', node.admin)
-      await shell(cluster, node, example('docs/operation/backups.md', 'sh', 'weir restore'))
-    },
+if (runsAllCases()) {
+  test('the steps of the manual bring quotas and limits back, also after a change of the key', {
+    timeout: 6 * PATIENCE_MS,
+  }, async () => {
+    const cluster = await clusterOfTest(3, QUOTA_RULES, HASHED_LIMITS)
+    await loseAndRestore(cluster, {
+      backup: (node) =>
+        shell(cluster, node, example('docs/operation/backups.md', 'sh', 'weir backup')),
+      async meanwhile() {
+        for (const step of ['add', 'use', 'remove']) await weir('keyring', step, cluster.secretFile)
+      },
+      newNodes: 2,
+      flags: HASHED_LIMITS,
+      async restore(node) {
+        await weir('backup', join(cluster.folder, 'backups'), '--keep', '1', '--admin', node.admin)
+        await shell(cluster, node, example('docs/operation/backups.md', 'sh', 'weir restore'))
+      },
+    })
   })
-})
+}
 
 test('a backup goes through pipes from a node to workers', async ({ onTestFinished }) => {
   const cluster = await clusterOfTest(1, QUOTA_RULES)

@@ -18,10 +18,10 @@ import {
   type Variant,
 } from '../../support/limits/changed-limits.ts'
 import { LIMIT_SOURCES, MARKER } from '../../support/limits/limit-sources.ts'
-import { mainCases } from '../../support/nightly-sample.ts'
+import { mainCases } from '../../support/main-cases.ts'
 import { onNewNodes } from '../../support/processes/lasting-cluster.ts'
 
-// The long variants of `changed-limits.slow.test.ts`: every source with every algorithm, new owners,
+// Limits change on three real nodes: every source with every algorithm, new owners,
 // killed clusters, and network splits.
 
 const KEYS = TEMPORARY_USES.map(({ key }) => key)

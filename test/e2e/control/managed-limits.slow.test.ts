@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { changeLimit, limitsOf } from '../../support/limits/limit-changes.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { endNode, endNodes, type RealNode, within } from '../../support/processes/real-node.ts'
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
@@ -42,24 +43,26 @@ test('a change on one node applies on all, also after all have restarted', async
   expect(await limitsOf(again, 'acme')).toEqual([500, 500, 500])
 })
 
-test('a node whose log is cut in half, or empty, says so and gets the limits from the others', async () => {
-  const cluster = await emptyCluster()
-  const [n1, n2] = (await cluster.launchWithData(['n1', 'n2'])) as [RealNode, RealNode]
-  const keys = ['a', 'b', 'c', 'd', 'e']
-  for (const key of keys) {
-    await changeLimit(n1, 'POST', '?wait=all', { rule: 'slow', key, limits: [{ rate: '9/m' }] })
-  }
-  let node = n1
-  const file = join(cluster.folder, 'n1', 'limits.log')
-  for (const part of [0.5, 0]) {
-    await endNode(node, 'SIGTERM')
-    truncateSync(file, Math.floor(statSync(file).size * part))
-    node = await cluster.launch('n1', n2.peer, cluster.dataFlags('n1'))
-    expect(node.log.join('\n')).toContain('"event":"limits_cut"')
-    await cluster.settled(2)
-    for (const key of keys) expect(await limitsOf([node], key)).toEqual([9])
-  }
-})
+if (runsAllCases()) {
+  test('a node whose log is cut in half, or empty, says so and gets the limits from the others', async () => {
+    const cluster = await emptyCluster()
+    const [n1, n2] = (await cluster.launchWithData(['n1', 'n2'])) as [RealNode, RealNode]
+    const keys = ['a', 'b', 'c', 'd', 'e']
+    for (const key of keys) {
+      await changeLimit(n1, 'POST', '?wait=all', { rule: 'slow', key, limits: [{ rate: '9/m' }] })
+    }
+    let node = n1
+    const file = join(cluster.folder, 'n1', 'limits.log')
+    for (const part of [0.5, 0]) {
+      await endNode(node, 'SIGTERM')
+      truncateSync(file, Math.floor(statSync(file).size * part))
+      node = await cluster.launch('n1', n2.peer, cluster.dataFlags('n1'))
+      expect(node.log.join('\n')).toContain('"event":"limits_cut"')
+      await cluster.settled(2)
+      for (const key of keys) expect(await limitsOf([node], key)).toEqual([9])
+    }
+  })
+}
 
 /** Sends the lines, and ends the node when a third of them is acknowledged. Returns how many are. */
 async function importUntilKilled(node: RealNode, lines: readonly string[]): Promise<number> {
@@ -88,21 +91,27 @@ async function exportedKeys({ admin }: RealNode): Promise<readonly string[]> {
   return lines.map((line) => (JSON.parse(line) as { readonly key: string }).key)
 }
 
-test('every acknowledged line of an import survives the node, exactly once', async () => {
-  const cluster = await emptyCluster()
-  const [n1, n2] = (await cluster.launchWithData(['n1', 'n2', 'n3'])) as [RealNode, RealNode]
-  const lines = Array.from({ length: LINES }, (_, index) => {
-    return JSON.stringify({ rule: 'slow', key: `k${index}`, limits: [{ rate: `${index + 1}/m` }] })
-  })
-  const acknowledged = await importUntilKilled(n1, lines)
-  expect(acknowledged).toBeGreaterThanOrEqual(LINES / 3)
-  const keys = await exportedKeys(n2)
-  const known = new Set(keys)
-  expect(keys).toHaveLength(known.size)
-  expect(lines.slice(0, acknowledged).filter((_, index) => !known.has(`k${index}`))).toEqual([])
+if (runsAllCases()) {
+  test('every acknowledged line of an import survives the node, exactly once', async () => {
+    const cluster = await emptyCluster()
+    const [n1, n2] = (await cluster.launchWithData(['n1', 'n2', 'n3'])) as [RealNode, RealNode]
+    const lines = Array.from({ length: LINES }, (_, index) => {
+      return JSON.stringify({
+        rule: 'slow',
+        key: `k${index}`,
+        limits: [{ rate: `${index + 1}/m` }],
+      })
+    })
+    const acknowledged = await importUntilKilled(n1, lines)
+    expect(acknowledged).toBeGreaterThanOrEqual(LINES / 3)
+    const keys = await exportedKeys(n2)
+    const known = new Set(keys)
+    expect(keys).toHaveLength(known.size)
+    expect(lines.slice(0, acknowledged).filter((_, index) => !known.has(`k${index}`))).toEqual([])
 
-  const body = lines.join('\n')
-  const response = await fetch(`${n2.admin}/api/v1/rate-limits/import`, { method: 'POST', body })
-  expect(await response.text()).toMatch('"done":true')
-  expect((await exportedKeys(n2)).length).toBe(LINES)
-})
+    const body = lines.join('\n')
+    const response = await fetch(`${n2.admin}/api/v1/rate-limits/import`, { method: 'POST', body })
+    expect(await response.text()).toMatch('"done":true')
+    expect((await exportedKeys(n2)).length).toBe(LINES)
+  })
+}

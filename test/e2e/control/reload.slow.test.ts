@@ -6,6 +6,7 @@ import { runSecondsIn } from '../../../bench/harness/cpu-time.ts'
 import { startWeir } from '../../../bench/harness/weir-process.ts'
 import type { ServeAnnouncement } from '../../../src/cli/server/serve-context.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 // Rules that change under a running node, the ways in which operators change them.
@@ -128,50 +129,52 @@ test('another thread reads a file with many overrides', async () => {
 })
 
 // A third of the overrides and of the heap that a node has in a container with 512 MB.
-test.skipIf(process.platform === 'win32')(
-  'a file with 60,000 overrides needs little memory, also with a mistake in each',
-  async () => {
-    const file = join(folder, 'rules.yaml')
-    const numbers = Array.from({ length: 60_000 }, (_, number) => number)
-    const rules = (rate: string, property = 'limits') => {
-      const line = (number: number) =>
-        `  - { rule: r, key: customer-${number}, ${property}: [{ rate: ${(number % 9) + 1}/s }] }\n`
-      const alice = `  - { rule: r, key: alice, limits: [{ rate: ${rate} }] }\n`
-      return `${rulesOf('100/h')}overrides:\n${alice}${numbers.map(line).join('')}`
-    }
-    writeFileSync(file, rules('200/d'))
-    const smallHeap = ['env', 'NODE_OPTIONS=--max-old-space-size=80']
-    const { check, logged } = await serve(file, '--rules', 'r', smallHeap)
-    expect(await check(0)).toMatchObject({ limit: 200 })
-    writeFileSync(file, rules('300/d'))
-    await logged('rules_changed')
-    expect(await check(0)).toMatchObject({ limit: 300 })
-    writeFileSync(file, rules('400/d', 'limit'))
-    await logged('rules_refused')
-    expect(await check(0)).toMatchObject({ limit: 300 })
-  },
-)
+if (runsAllCases()) {
+  test.skipIf(process.platform === 'win32')(
+    'a file with 60,000 overrides needs little memory, also with a mistake in each',
+    async () => {
+      const file = join(folder, 'rules.yaml')
+      const numbers = Array.from({ length: 60_000 }, (_, number) => number)
+      const rules = (rate: string, property = 'limits') => {
+        const line = (number: number) =>
+          `  - { rule: r, key: customer-${number}, ${property}: [{ rate: ${(number % 9) + 1}/s }] }\n`
+        const alice = `  - { rule: r, key: alice, limits: [{ rate: ${rate} }] }\n`
+        return `${rulesOf('100/h')}overrides:\n${alice}${numbers.map(line).join('')}`
+      }
+      writeFileSync(file, rules('200/d'))
+      const smallHeap = ['env', 'NODE_OPTIONS=--max-old-space-size=80']
+      const { check, logged } = await serve(file, '--rules', 'r', smallHeap)
+      expect(await check(0)).toMatchObject({ limit: 200 })
+      writeFileSync(file, rules('300/d'))
+      await logged('rules_changed')
+      expect(await check(0)).toMatchObject({ limit: 300 })
+      writeFileSync(file, rules('400/d', 'limit'))
+      await logged('rules_refused')
+      expect(await check(0)).toMatchObject({ limit: 300 })
+    },
+  )
 
-test('a large JSON file whose overrides have expired is read', async () => {
-  const file = join(folder, 'rules.yaml')
-  const overrides = Array.from({ length: 60_000 }, (_, number) => {
-    return {
-      rule: 'r',
-      key: `${number}`,
-      limits: [{ rate: '1/s' }],
-      expires: '2024-01-01T00:00:00Z',
+  test('a large JSON file whose overrides have expired is read', async () => {
+    const file = join(folder, 'rules.yaml')
+    const overrides = Array.from({ length: 60_000 }, (_, number) => {
+      return {
+        rule: 'r',
+        key: `${number}`,
+        limits: [{ rate: '1/s' }],
+        expires: '2024-01-01T00:00:00Z',
+      }
+    })
+    const rules = (rate: string) => {
+      return JSON.stringify({ version: 1, rules: [{ name: 'r', limits: [{ rate }] }], overrides })
     }
+    writeFileSync(file, rulesOf('100/h'))
+    const { check, logged } = await serve(file)
+    writeFileSync(file, rules('200/h'))
+    expect(await logged('rules_warning')).toMatchObject({ place: expect.stringMatching(/:1:\d+/) })
+    await logged('rules_changed')
+    expect(await check(0)).toMatchObject({ limit: 200 })
   })
-  const rules = (rate: string) => {
-    return JSON.stringify({ version: 1, rules: [{ name: 'r', limits: [{ rate }] }], overrides })
-  }
-  writeFileSync(file, rulesOf('100/h'))
-  const { check, logged } = await serve(file)
-  writeFileSync(file, rules('200/h'))
-  expect(await logged('rules_warning')).toMatchObject({ place: expect.stringMatching(/:1:\d+/) })
-  await logged('rules_changed')
-  expect(await check(0)).toMatchObject({ limit: 200 })
-})
+}
 
 /** Processor time in seconds of the first thread of a process, and of all its threads. */
 function cpuTimes(pid = 0): { readonly first: number; readonly all: number } {

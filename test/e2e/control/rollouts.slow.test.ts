@@ -3,6 +3,7 @@ import { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { positionOf } from '../../../src/control/rollouts/trial/trial-reviewer.ts'
 import { checkAll, KEYS, rolloutOn, startRollout } from '../../support/limits/rollouts.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { clusterOf } from '../../support/processes/real-cluster.ts'
 import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
@@ -55,24 +56,26 @@ test('a limit that is ten times too low affects only its share of the keys, and 
   })
 })
 
-test('a harmless limit applies to all keys, also if the deciding node is killed', async () => {
-  const limits = [{ rate: '1000/h', burst: 1_000 }]
-  const { id } = await startRollout(cluster.nodes[0] as RealNode, { limits, observe: '5s' })
-  const { members } = await clusterOf(cluster.nodes[0] as RealNode)
-  const placement = new Placement(members.map((member) => member.id as NodeId))
-  const decider = placement.owner(positionOf(id))
-  const name = members.find((member) => member.id === decider)?.name as string
-  await endNode(cluster.named(name), 'SIGKILL')
-  const live = cluster.live
-  expect(live).toHaveLength(2)
+if (runsAllCases()) {
+  test('a harmless limit applies to all keys, also if the deciding node is killed', async () => {
+    const limits = [{ rate: '1000/h', burst: 1_000 }]
+    const { id } = await startRollout(cluster.nodes[0] as RealNode, { limits, observe: '5s' })
+    const { members } = await clusterOf(cluster.nodes[0] as RealNode)
+    const placement = new Placement(members.map((member) => member.id as NodeId))
+    const decider = placement.owner(positionOf(id))
+    const name = members.find((member) => member.id === decider)?.name as string
+    await endNode(cluster.named(name), 'SIGKILL')
+    const live = cluster.live
+    expect(live).toHaveLength(2)
 
-  await checkUntilEnd(id)
-  const { state, why, started, ends, canaries, others } = await rolloutOn(live[0] as RealNode, id)
-  const seconds = (Date.parse(ends) - Date.parse(started)) / 1_000
-  console.log(`${state} after ${seconds} s without ${name}: ${why}`, { canaries, others })
-  expect(state).toBe('promoted')
-  await within(PATIENCE_MS, async () => {
-    const all = await Promise.all(live.map((node) => checkAll(node, 0)))
-    return all.every(({ limit }) => limit.every((one) => one === 1_000))
+    await checkUntilEnd(id)
+    const { state, why, started, ends, canaries, others } = await rolloutOn(live[0] as RealNode, id)
+    const seconds = (Date.parse(ends) - Date.parse(started)) / 1_000
+    console.log(`${state} after ${seconds} s without ${name}: ${why}`, { canaries, others })
+    expect(state).toBe('promoted')
+    await within(PATIENCE_MS, async () => {
+      const all = await Promise.all(live.map((node) => checkAll(node, 0)))
+      return all.every(({ limit }) => limit.every((one) => one === 1_000))
+    })
   })
-})
+}

@@ -15,9 +15,9 @@ import {
 import { parse } from 'yaml'
 import { manifestsIn } from '../../deploy/chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
+import { mainCases, runsAllCases } from '../../support/main-cases.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { Authority } from '../../support/network/certificates.ts'
-import { mainCases, runsAllCases } from '../../support/nightly-sample.ts'
 import { repository } from '../../support/repository-copy.ts'
 import { releasedFile, releaseMissing } from '../upgrade/released-build.ts'
 import { checkOf, type Reply, send, underLoad } from './client.ts'
@@ -62,7 +62,7 @@ beforeEach(({ skip }) => {
 const failuresIn = (replies: readonly Reply[]) => replies.filter(({ status }) => status !== 200)
 
 function describeBeforeRelease(name: string, options: TestOptions, tests: () => void): void {
-  if (runsAllCases) describe(name, options, tests)
+  if (runsAllCases()) describe(name, options, tests)
 }
 
 /** The deployment `shop`, with the lines of the chart's notes. */

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, beforeEach, expect, type TestContext, test } from 
 import { parse, stringify } from 'yaml'
 import { copyExample } from '../../deploy/application-chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { example } from '../../support/manual/page-examples.ts'
-import { runsAllCases } from '../../support/nightly-sample.ts'
 import { checkOf, type Request, send, underLoad } from './client.ts'
 import { Cluster } from './cluster.ts'
 import { buildShopImage, startWithWeir } from './images.ts'
@@ -109,7 +109,7 @@ test(
   },
 )
 
-if (runsAllCases) {
+if (runsAllCases()) {
   test(
     'with a tenth of a core, a sidecar that hangs is restarted, but not one that is busy or cut off',
     LONG,

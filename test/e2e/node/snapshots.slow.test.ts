@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { PATIENT_FORWARDS } from '../../support/processes/late-owners.ts'
 import { admittedBy } from '../../support/processes/node-requests.ts'
 import { endNodes, type RealNode } from '../../support/processes/real-node.ts'
@@ -35,19 +36,21 @@ describe('what a slow limit has given is still given', () => {
     expect(allowed).toBeGreaterThan(50)
   })
 
-  test('but for what came after the last snapshot, when all nodes are killed at once', async () => {
-    const cluster = await emptyCluster()
-    const sinceMs = Date.now()
-    const before = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
-    expect(await ask(before, 50)).toBe(50)
-    await cluster.nextSnapshots()
-    const unseen = await ask(before, 6)
-    expect(unseen).toBe(6)
-    await endNodes(before, 'SIGKILL')
-    const after = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
-    const allowed = 50 + unseen + (await ask(after, 100))
-    expect(allowed).toBeLessThanOrEqual(BURST + PER_SECOND * secondsSince(sinceMs) + unseen + 1)
-  })
+  if (runsAllCases()) {
+    test('but for what came after the last snapshot, when all nodes are killed at once', async () => {
+      const cluster = await emptyCluster()
+      const sinceMs = Date.now()
+      const before = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
+      expect(await ask(before, 50)).toBe(50)
+      await cluster.nextSnapshots()
+      const unseen = await ask(before, 6)
+      expect(unseen).toBe(6)
+      await endNodes(before, 'SIGKILL')
+      const after = await cluster.launchWithData(['n1', 'n2', 'n3'], PATIENT_FORWARDS)
+      const allowed = 50 + unseen + (await ask(after, 100))
+      expect(allowed).toBeLessThanOrEqual(BURST + PER_SECOND * secondsSince(sinceMs) + unseen + 1)
+    })
+  }
 
   test('but not by the snapshot of a cluster with another secret', async () => {
     const cluster = await emptyCluster()

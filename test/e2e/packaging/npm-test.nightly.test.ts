@@ -147,13 +147,10 @@ test('no tests at all is not a success', () => {
 
 test.each([
   [[], ['plain', 'random', 'sampled']],
-  [
-    ['--mode', 'slow'],
-    ['long.slow', 'sampled'],
-  ],
+  [['--mode', 'slow'], ['long.slow']],
   [
     ['--mode', 'nightly'],
-    ['partly.nightly', 'timed.nightly'],
+    ['long.slow', 'partly.nightly', 'sampled', 'timed.nightly'],
   ],
   [
     ['--mode', 'release'],
@@ -185,10 +182,10 @@ test.each([
     'test/part/plain.test.ts': skipped,
     'test/part/sampled.test.ts': `import '../support/quick-sample.ts'\n${skipped}`,
     'test/part/random.test.ts': `import 'fast-check'\n${skipped}`,
-    'test/part/nightly-sample.ts': 'export {}',
-    'test/part/partly.nightly.test.ts': `import './nightly-sample.ts'\n${skipped}`,
+    'test/part/main-cases.ts': 'export {}',
+    'test/part/partly.nightly.test.ts': `import './main-cases.ts'\n${skipped}`,
     'test/part/install.release.test.ts': skipped,
-    'test/part/long.slow.test.ts': skipped,
+    'test/part/long.slow.test.ts': `import './main-cases.ts'\n${skipped}`,
     'test/part/bench.weekly.test.ts': skipped,
     'release/SHA256SUMS': '',
     'test/part/timed.nightly.test.ts': skipped,

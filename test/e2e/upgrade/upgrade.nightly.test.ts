@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { runsAllCases } from '../../support/nightly-sample.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { PREVIOUS_RELEASE, releaseMissing } from './released-build.ts'
 import { SCENARIOS, scenariosNamed } from './scenarios.ts'
 import type { Summary } from './summary.ts'
@@ -14,7 +14,7 @@ const DEADLINE_MS = 20 * 60_000
 const repository = resolve(import.meta.dirname, '../../..')
 const missing = releaseMissing()
 
-const scenarios = runsAllCases ? SCENARIOS : scenariosNamed(['upgrade-data', 'rollback-data'])
+const scenarios = runsAllCases() ? SCENARIOS : scenariosNamed(['upgrade-data', 'rollback-data'])
 let summaries: readonly Summary[] = []
 
 beforeAll(async () => {

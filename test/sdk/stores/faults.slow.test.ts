@@ -6,6 +6,7 @@ import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.t
 import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
 import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { mainCases } from '../../support/main-cases.ts'
 import { virtualClient } from './virtual-client.ts'
 
 const HOUR_MS = 3_600_000
@@ -237,17 +238,20 @@ describe.each(ALL_STORES)('with fair, %s', (_, open) => {
     return { cluster, expectRounds }
   }
 
-  test.each([2, 3, 10])('admits exactly the limit across a split of %i nodes', async (nodes) => {
-    const { cluster, expectRounds } = await start(nodes, HOUR_MS)
-    await expectRounds(2, true, 1_000)
-    cluster.setCut(0, true)
-    await expectRounds(6, true, 2_000)
-    cluster.setCut(0, false)
-    await expectRounds(2, true, 8_000)
-    await expectRounds(1, false, 0)
-  })
+  test.each(mainCases(2, [2, 3, 10]))(
+    'admits exactly the limit across a split of %i nodes',
+    async (nodes) => {
+      const { cluster, expectRounds } = await start(nodes, HOUR_MS)
+      await expectRounds(2, true, 1_000)
+      cluster.setCut(0, true)
+      await expectRounds(6, true, 2_000)
+      cluster.setCut(0, false)
+      await expectRounds(2, true, 8_000)
+      await expectRounds(1, false, 0)
+    },
+  )
 
-  test.each([2, 10])(
+  test.each(mainCases(1, [2, 10]))(
     'admits steady users whose windows end in a split of %i nodes',
     async (nodes) => {
       const { cluster, expectRounds } = await start(nodes, 6_000)
@@ -258,7 +262,7 @@ describe.each(ALL_STORES)('with fair, %s', (_, open) => {
     },
   )
 
-  test.each([3, 10])(
+  test.each(mainCases(1, [3, 10]))(
     'refuses used-up users during and after a split of %i nodes',
     async (nodes) => {
       const { cluster, expectRounds } = await start(nodes, HOUR_MS)

@@ -6,6 +6,7 @@ import type { Check } from '../../../src/sdk/client/index.ts'
 import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
 import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
+import { mainCases } from '../../support/main-cases.ts'
 import { RULES } from './documented-rules.ts'
 import { virtualClient } from './virtual-client.ts'
 
@@ -133,11 +134,13 @@ test.each(['set', 'consume'])(
   },
 )
 
-test.each([
-  { blockDuration: 900, seconds: 900 },
-  { blockDuration: 900, seconds: 86_400 },
-  { blockDuration: 0, seconds: 86_400 },
-])('the limit holds after a block is deleted under steady traffic: %j', async (settings) => {
+test.each(
+  mainCases(1, [
+    { blockDuration: 900, seconds: 900 },
+    { blockDuration: 900, seconds: 86_400 },
+    { blockDuration: 0, seconds: 86_400 },
+  ]),
+)('the limit holds after a block is deleted under steady traffic: %j', async (settings) => {
   const { blockDuration, seconds } = settings
   const callers = 8
   const cluster = await MemoryCluster.start(1, RULES)

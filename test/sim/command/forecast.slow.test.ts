@@ -5,6 +5,7 @@ import { afterAll, expect, test } from 'vitest'
 import type { Report } from '../../../sim/charts/report.ts'
 import { run } from '../../../src/cli/program.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import { mainCases, runsAllCases } from '../../support/main-cases.ts'
 import { columnOf } from '../studies/study-samples.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'weir-forecast-'))
@@ -154,18 +155,20 @@ test.each([
   expect(findings.map(({ subject }) => subject)).not.toContain('limit not reached')
 })
 
-test('a demand below all limits recommends no policy, and marks the chart of the excess', async () => {
-  const report = join(folder, 'report')
-  const { terminal } = await sim(
-    `partition --split 2,1 --for 3s --demand 0.5x --seeds 1 --report ${report}`,
-  )
-  const read = (name: string) => readFileSync(join(report, name), 'utf8')
-  for (const output of [terminal.printed.join(' '), read('index.html')]) {
-    expect(output).toContain('limit not reached')
-    expect(output).not.toContain('on_partition:')
-  }
-  expect(read('above-the-limit.svg')).toContain('the demand reaches no limit')
-})
+if (runsAllCases()) {
+  test('a demand below all limits recommends no policy, and marks the chart of the excess', async () => {
+    const report = join(folder, 'report')
+    const { terminal } = await sim(
+      `partition --split 2,1 --for 3s --demand 0.5x --seeds 1 --report ${report}`,
+    )
+    const read = (name: string) => readFileSync(join(report, name), 'utf8')
+    for (const output of [terminal.printed.join(' '), read('index.html')]) {
+      expect(output).toContain('limit not reached')
+      expect(output).not.toContain('on_partition:')
+    }
+    expect(read('above-the-limit.svg')).toContain('the demand reaches no limit')
+  })
+}
 
 test('a deployment does not blame the processor for a quota that honest customers use up', async () => {
   const { findings = [] } = await reportOf(`${DEPLOYMENT} --rules RULES --rule monthly`)
@@ -174,11 +177,13 @@ test('a deployment does not blame the processor for a quota that honest customer
   expect(text).not.toContain('--cpu')
 })
 
-test('the examples of partition have the range of their seeds', async () => {
-  const { terminal } = await sim('partition --nodes 2 --policy open --seeds 2 --json')
-  const { findings = [] }: Report = JSON.parse(terminal.printed[0] ?? '')
-  expect(findings[0]?.text).toMatch(/\([\d,]+ to [\d,]+\).* without the owner/)
-})
+if (runsAllCases()) {
+  test('the examples of partition have the range of their seeds', async () => {
+    const { terminal } = await sim('partition --nodes 2 --policy open --seeds 2 --json')
+    const { findings = [] }: Report = JSON.parse(terminal.printed[0] ?? '')
+    expect(findings[0]?.text).toMatch(/\([\d,]+ to [\d,]+\).* without the owner/)
+  })
+}
 
 test('the command of a report can be pasted into a shell', async () => {
   const terminal = new RecordedTerminal()
@@ -190,15 +195,17 @@ test('the command of a report can be pasted into a shell', async () => {
   expect(command).toBe(`weir sim convergence --rules '${file}' ${options}`)
 })
 
-test('latency and packet loss each make convergence slower', async () => {
-  const averageMs = async (network: string) => {
-    const report = await reportOf(`convergence --split 2,1 --for 2s --demand 5/s ${network}`)
-    return Number(columnOf(report, 'Time until all holders know', 'average')[1])
-  }
-  const far = await averageMs('--latency 200ms')
-  expect(far).toBeGreaterThan((await averageMs('--latency 1ms')) + 50)
-  expect(await averageMs('--latency 200ms --loss 30%')).toBeGreaterThan(far + 50)
-})
+if (runsAllCases()) {
+  test('latency and packet loss each make convergence slower', async () => {
+    const averageMs = async (network: string) => {
+      const report = await reportOf(`convergence --split 2,1 --for 2s --demand 5/s ${network}`)
+      return Number(columnOf(report, 'Time until all holders know', 'average')[1])
+    }
+    const far = await averageMs('--latency 200ms')
+    expect(far).toBeGreaterThan((await averageMs('--latency 1ms')) + 50)
+    expect(await averageMs('--latency 200ms --loss 30%')).toBeGreaterThan(far + 50)
+  })
+}
 
 test.each([
   ['--nodes 5 --split 4,2', 'have 6 nodes, but --nodes is 5'],
@@ -267,14 +274,16 @@ test('a range of sizes compares overshoots for each node, with the refusal that 
   expect(report.findings?.at(-1)?.code).toMatch(/^overshoot: \d\/node$/)
 })
 
-test.each([
-  ['hourly --nodes 9-10', /With "headers: none" and this line.* overshoot: 1\/node$/],
-  [
-    'silent --nodes 9-10',
-    /at present, overshoot 3\/node.*recommendation: with this line.* overshoot: \d\/node$/,
-  ],
-  ['shaped --nodes 3', /recommendation: keep the rule exact[^.]*\.$/],
-])('the overshoots of the rule %s end with a recommendation', async (options, end) => {
+test.each(
+  mainCases(1, [
+    ['hourly --nodes 9-10', /With "headers: none" and this line.* overshoot: 1\/node$/],
+    [
+      'silent --nodes 9-10',
+      /at present, overshoot 3\/node.*recommendation: with this line.* overshoot: \d\/node$/,
+    ],
+    ['shaped --nodes 3', /recommendation: keep the rule exact[^.]*\.$/],
+  ]),
+)('the overshoots of the rule %s end with a recommendation', async (options, end) => {
   const { terminal } = await sim(`overshoot --rules RULES --rule ${options} --demand 1x`)
   expect(terminal.printed.join(' ').replace(/\s+/g, ' ')).toMatch(end)
 })

@@ -3,7 +3,7 @@ import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import { runsAllCases } from '../../support/nightly-sample.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { expectWithinBound } from '../bounds/expect-within-bound.ts'
 
 // A key with limits of its own has the same bounds as one with equal limits of its rule.
@@ -38,7 +38,7 @@ function withIndividualLimits(experiment: Experiment): Experiment {
   }
 }
 
-test.each(chosen.filter((_, at) => runsAllCases || at % ONE_OF === 0))(
+test.each(chosen.filter((_, at) => runsAllCases() || at % ONE_OF === 0))(
   '$name has its bound for keys with limits of their own',
   { timeout: SCENARIO_TIMEOUT_MS },
   (scenario) => {

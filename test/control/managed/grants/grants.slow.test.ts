@@ -4,6 +4,7 @@ import type { GrantRequest } from '../../../../src/control/managed/grants/grant-
 import { listGrants } from '../../../../src/control/managed/grants/grant-view.ts'
 import { DisklessCluster } from '../../../support/backups/diskless-cluster.ts'
 import { customers, DAY_MS, quotaRules } from '../../../support/backups/quotas.ts'
+import { runsAllCases } from '../../../support/main-cases.ts'
 
 // Grants on complete nodes in virtual time, from 10 March 2027 on.
 
@@ -177,23 +178,25 @@ test.each(['text', 'hash'] as const)(
   },
 )
 
-test('10,000 keys have different amounts, which are removed 90 days after their end', async () => {
-  const cluster = await DisklessCluster.start(2, { rules: quotaRules(), keysMax: 65_536 })
-  const keys = customers(10_000)
-  const editor = editorOf(cluster)
-  for (let start = 0; start < keys.length; start += 200) {
-    const some = keys.slice(start, start + 200)
-    const amounts = some.map((_, at) => start + at + 1)
-    await cluster.until(
-      Promise.all(
-        some.map((key, at) => editor.grant({ ...GRANT, key, amount: start + at + 1 }, ANN)),
-      ),
-    )
-    await cluster.use(some, 1_000, onPlan())
-    expect(await cluster.remaining(some, onPlan())).toEqual(amounts)
-  }
-  cluster.kill(...cluster.nodes.slice(1))
-  vi.setSystemTime(Date.parse(APRIL) + 90 * DAY_MS)
-  for (const id of '0123456789') await cluster.until(editor.grant({ ...GRANT, id }, ANN))
-  expect(cluster.first.control.limits.grants.all.size).toBe(10)
-}, 120_000)
+if (runsAllCases()) {
+  test('10,000 keys have different amounts, which are removed 90 days after their end', async () => {
+    const cluster = await DisklessCluster.start(2, { rules: quotaRules(), keysMax: 65_536 })
+    const keys = customers(10_000)
+    const editor = editorOf(cluster)
+    for (let start = 0; start < keys.length; start += 200) {
+      const some = keys.slice(start, start + 200)
+      const amounts = some.map((_, at) => start + at + 1)
+      await cluster.until(
+        Promise.all(
+          some.map((key, at) => editor.grant({ ...GRANT, key, amount: start + at + 1 }, ANN)),
+        ),
+      )
+      await cluster.use(some, 1_000, onPlan())
+      expect(await cluster.remaining(some, onPlan())).toEqual(amounts)
+    }
+    cluster.kill(...cluster.nodes.slice(1))
+    vi.setSystemTime(Date.parse(APRIL) + 90 * DAY_MS)
+    for (const id of '0123456789') await cluster.until(editor.grant({ ...GRANT, id }, ANN))
+    expect(cluster.first.control.limits.grants.all.size).toBe(10)
+  }, 120_000)
+}

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import { mainCases } from '../../../support/main-cases.ts'
 import { bucket, DAY_MS, FairCluster, fixedWindow, PER_NODE } from './fair-cluster.ts'
 
 const PLAN = [bucket(100), fixedWindow(100, 30 * DAY_MS)]
@@ -71,11 +72,13 @@ test('a long flood that has paused for 15 s has the share on a side where it wou
   expect(cluster.admittedIn(20_000)).toBeLessThanOrEqual(220)
 })
 
-test.for([
-  { fault: 'one silent pod', count: 1, isSplit: false },
-  { fault: 'a lost zone', count: 8, isSplit: false },
-  { fault: 'a split', count: 8, isSplit: true },
-])('24 nodes answer at once during $fault, and refuse only the greedy', ({ count, isSplit }) => {
+test.for(
+  mainCases(1, [
+    { fault: 'one silent pod', count: 1, isSplit: false },
+    { fault: 'a lost zone', count: 8, isSplit: false },
+    { fault: 'a split', count: 8, isSplit: true },
+  ]),
+)('24 nodes answer at once during $fault, and refuse only the greedy', ({ count, isSplit }) => {
   const cluster = new FairCluster(24, [bucket(10)], PER_NODE)
   const [few, many] = [cluster.nodes.slice(0, count), cluster.nodes.slice(count)]
   const asked = isSplit ? cluster.nodes : many

@@ -6,6 +6,7 @@ import type { Client } from '../../../../src/sdk/client/client.ts'
 import { SMALL_TABLES } from '../../../support/core/nodes.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import { mainCases } from '../../../support/main-cases.ts'
 import { collectWarnings } from '../warnings.ts'
 import { SERVERS, startApp } from './controlled-app.ts'
 
@@ -38,7 +39,8 @@ async function repeat<Result>(times: number, run: () => Promise<Result>): Promis
   return results
 }
 
-const cases = SERVERS.flatMap((server) => [[server, 'client'] as const, [server, 'node'] as const])
+const sources = mainCases(1, ['client', 'node'] as const)
+const cases = SERVERS.flatMap((server) => sources.map((source) => [server, source] as const))
 
 async function startWithNode([server, source]: (typeof cases)[number], options: object) {
   const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
