@@ -18,7 +18,11 @@ contents:
   - { src: deploy/rules.yaml, dst: /etc/weir/rules.yaml, type: config|noreplace }
   - { src: LICENSE, dst: /usr/share/doc/weir/copyright }
   - { src: dist/bin/THIRD-PARTY-LICENSES.txt, dst: /usr/share/doc/weir/THIRD-PARTY-LICENSES.txt }
-  - { src: "${FOLDER}/components.cdx.json", dst: /usr/share/doc/weir/components.cdx.json, expand: true }
+  - {
+      src: "${FOLDER}/components.cdx.json",
+      dst: /usr/share/doc/weir/components.cdx.json,
+      expand: true,
+    }
 scripts:
   postinstall: deploy/packages/installed.sh
   preremove: deploy/packages/removing.sh

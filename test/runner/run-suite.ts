@@ -87,9 +87,8 @@ async function runFiles(run: Run, progress: Progress | undefined): Promise<Outco
   const { reporter = ['default'], ...options } = run.options
   const savesProgress: Reporter = {
     onTestModuleEnd(file) {
-      // Such an error belongs to no file, so each file that may have caused it runs again.
-      if (vitest.state.getUnhandledErrors().length > 0) return
-      progress?.add(resultOf(file), process.uptime())
+      if (vitest.state.getUnhandledErrors().length > 0) progress?.clear()
+      else progress?.add(resultOf(file), process.uptime())
     },
   }
   const reporters = [...reporter, savesProgress]
@@ -109,6 +108,8 @@ async function runFiles(run: Run, progress: Progress | undefined): Promise<Outco
       open.map(({ specification }) => specification),
       true,
     )
+    // Such an error can come from any file, also from one that has passed.
+    if (unhandledErrors.length > 0) progress?.clear()
     const unfinished = open.length - testModules.filter(hasEnded).length
     return {
       results: [...earlier, ...testModules.map(resultOf)],
