@@ -147,7 +147,7 @@ export interface DescriptorLimits {
   /** A hash of the whole configuration, including settings that rules cannot express. */
   readonly version: string
   /** Where it has limits. They name the series of its metrics. */
-  readonly paths: readonly { readonly domain: string; readonly path: readonly string[] }[]
+  readonly paths?: readonly { readonly domain: string; readonly path: readonly string[] }[]
 }
 
 export function isTiered(limits: RuleDefinition['limits']): limits is TierChoice {

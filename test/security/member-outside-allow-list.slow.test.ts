@@ -48,7 +48,7 @@ describe('a peer', () => {
 describe('a member that tells of others', () => {
   it.each([
     ['is believed without a list', undefined, ['n1', 'n2', 'n3', 'n9']],
-    ['is not believed about those who are not on it', ['n2', 'n3'], ['n1', 'n2', 'n3']],
+    ['is not believed about those who are not on it', ['n1', 'n2', 'n3'], ['n1', 'n2', 'n3']],
   ])('%s', (_, list, members) => {
     const allowed = list && new Set(list as NodeId[])
     const { made, victim } = attackedCluster({ allowed })
@@ -82,7 +82,7 @@ describe('a node with a list of peers', () => {
     const { view } = victim.cluster()
     expect(before).toHaveLength(1)
     const stranger = await start('stranger', { seeds })
-    await within(PATIENCE_MS, async () => stranger.readiness().ready)
+    await within(PATIENCE_MS, async () => stranger.status().isRefused === true)
     await stranger.check({ rule: 'demo', key: 'a', cost: 20 })
     const friend = await start('allowed', { identityFile, seeds })
     await within(PATIENCE_MS, async () => victim.cluster().members.some(({ linked }) => linked))
@@ -94,6 +94,7 @@ describe('a node with a list of peers', () => {
     expect(victim.cluster().view).toBe(view)
     expect(counts()).toEqual(before)
     expect(stranger.cluster().members.map(({ name }) => name)).toEqual(['stranger'])
+    expect(stranger.readiness().ready).toBe(false)
   })
 
   test('does not start with an id that is none', async () => {

@@ -15,7 +15,8 @@ test('a node without free file descriptors keeps the limits of a folder', async 
   writeFileSync(join(folder, 'shop.yaml'), 'domain: shop\ndescriptors: []\n')
   const flags = ['--rls-config', folder, '--rls', '127.0.0.1:0', '--peer-listen', 'none']
   const addresses = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
-  const limited = ['sh', '-c', 'ulimit -n 70; exec "$0" "$@"']
+  // Node opens many files of the program at once. The connections then take all that are left.
+  const limited = ['sh', '-c', 'ulimit -n 150; exec "$0" "$@"']
   const node = await startNode('n1', [...flags, ...addresses], limited)
   cluster.nodes.push(node)
   const { port } = new URL(node.url)

@@ -76,6 +76,6 @@ test('a later release joins, unless it places keys differently', async () => {
   expect((await fetch(`${stranger.url}/readyz`)).status).toBe(503)
   await expectOneLimit(members, 'b')
   expect((await clusterOf(first)).members.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3'])
-  const complaints = complaintsOf(cluster.nodes)
-  expect(complaints.filter((line) => !line.includes('peer_incompatible'))).toEqual([])
+  const expected = /peer_incompatible|"stranger","event":"node_refused"/
+  expect(complaintsOf(cluster.nodes).filter((line) => !expected.test(line))).toEqual([])
 }, 600_000)
