@@ -55,11 +55,6 @@ export function writeMixedTree(folder: string, release: Release, repairs: readon
   for (const repair of repairs) apply(repair, folder)
 }
 
-/** Whether a mixed tree has the file of this build at this path. */
-export function isOfThisBuild(path: string): boolean {
-  return isProduct(path) || NODE_FIXTURES.some((fixture) => path === `test/support/${fixture}`)
-}
-
 /** The files of a release that this build has edited or removed. */
 export function changedSince(release: Release): string[] {
   return git('diff', '--name-only', '--no-renames', '--diff-filter=a', commitOf(release))

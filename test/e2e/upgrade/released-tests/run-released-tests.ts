@@ -3,10 +3,9 @@ import { WITHOUT_GO } from '../../../clients/go-module.ts'
 import { noPython } from '../../../clients/python-package.ts'
 import { folderOfTest } from '../../../support/temporary-folder.ts'
 import { commitMissing, PREVIOUS_RELEASE } from '../released-build.ts'
-import { changedTests } from './changed-tests.ts'
 import { DIFFERENCES, PASSED_MIN, REPAIRS, type Runner } from './differences.ts'
 import { findMismatches } from './judge.ts'
-import { changedSince, isOfThisBuild, writeMixedTree } from './mixed-tree.ts'
+import { changedSince, writeMixedTree } from './mixed-tree.ts'
 import type { Outcome } from './outcome.ts'
 import { filesIn, runGoTest, runPytest, runVitest, vitestFiles } from './runners.ts'
 
@@ -40,7 +39,7 @@ const RUNS: Readonly<Record<Runner, Run>> = {
 /**
  * Fails unless exactly the listed tests of the previous release fail with this build.
  *
- * With `changed`, it leaves out what the present tests do in the same way: see `changedTests`.
+ * With `changed`, it runs only the files that this build has edited or removed. CI has the others anyway.
  */
 export async function runReleasedTests(
   scope: 'all' | 'changed',
@@ -53,8 +52,8 @@ export async function runReleasedTests(
   writeMixedTree(folder, PREVIOUS_RELEASE, REPAIRS)
   const all = RUNS[runner].files(folder)
   expect(all, 'the files of the release').not.toEqual([])
-  const files =
-    scope === 'all' ? all : changedTests(folder, all, changedSince(PREVIOUS_RELEASE), isOfThisBuild)
+  const changed = changedSince(PREVIOUS_RELEASE)
+  const files = all.filter((path) => scope === 'all' || changed.includes(path))
   const outcomes = files.length === 0 ? [] : await RUNS[runner].run(folder, files)
   const count = (wanted: Outcome['state']) =>
     outcomes.filter(({ state }) => state === wanted).length
