@@ -22,6 +22,7 @@ const E2E = [
 /** Nightly tests of real processes that pass on a busy machine, so they run beside the simulator. */
 const PATIENT = [
   'advisories',
+  'age',
   'alerts',
   'budgets',
   'build',
@@ -30,17 +31,24 @@ const PATIENT = [
   'count-failed',
   'demo-convergence',
   'first-steps',
+  'live-page-quotas',
   'managed-limits',
   'missing-node',
   'npm-search',
   'npm-test',
   'ordinary-events',
   'other-languages',
+  'placement',
+  'plans',
+  'recipes',
   'recovery',
+  'restarted-limits',
   'returned-tokens',
   'rollouts',
+  'several-rules',
   'sim-examples',
   'sim-threads',
+  'trial',
 ]
 
 /**
@@ -137,7 +145,7 @@ export default defineConfig(({ mode }) => {
   // More files at a time than there are cores, because many tests wait.
   const parallel = {
     ...patient,
-    maxWorkers: availableParallelism() + 2,
+    maxWorkers: availableParallelism() + (mode === 'slow' ? 3 : 2),
     sequence: { groupOrder: 2 },
   }
   /** Real processes run `dist/`, which is built first. */

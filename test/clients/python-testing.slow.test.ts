@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { runIn } from '../applications/install.ts'
+import { runsAllCases } from '../support/main-cases.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { folderOfTest, temporaryFolder } from '../support/temporary-folder.ts'
@@ -20,29 +21,31 @@ function install(): Promise<void> {
   return installed
 }
 
-test('the fake node answers random calls like a real one', async ({ skip }) => {
-  skip(noPython !== undefined, noPython)
-  await install()
-  const { url } = await nodeWith([
-    { name: 'three', limits: [{ rate: '3/d' }] },
-    { name: 'ten', limits: [{ rate: '10/d' }] },
-    { name: 'none', limits: [{ rate: '0/d' }] },
-    { name: 'own', limits: [{ rate: '5/d' }], limits_from_request: true },
-  ])
-  const output = await runIn(folder, pythonProgram(folder, 'fake_and_real.py', url))
-  const { differences, seen } = JSON.parse(output)
-  expect(differences).toEqual([])
-  for (const what of [
-    'under_limit',
-    'over_limit',
-    'blocked',
-    'usage',
-    'unknown_rule',
-    'invalid_cost',
-  ]) {
-    expect(seen[what], what).toBeGreaterThan(3)
-  }
-})
+if (runsAllCases()) {
+  test('the fake node answers random calls like a real one', async ({ skip }) => {
+    skip(noPython !== undefined, noPython)
+    await install()
+    const { url } = await nodeWith([
+      { name: 'three', limits: [{ rate: '3/d' }] },
+      { name: 'ten', limits: [{ rate: '10/d' }] },
+      { name: 'none', limits: [{ rate: '0/d' }] },
+      { name: 'own', limits: [{ rate: '5/d' }], limits_from_request: true },
+    ])
+    const output = await runIn(folder, pythonProgram(folder, 'fake_and_real.py', url))
+    const { differences, seen } = JSON.parse(output)
+    expect(differences).toEqual([])
+    for (const what of [
+      'under_limit',
+      'over_limit',
+      'blocked',
+      'usage',
+      'unknown_rule',
+      'invalid_cost',
+    ]) {
+      expect(seen[what], what).toBeGreaterThan(3)
+    }
+  })
+}
 
 test('the tests of the manual pass with pytest', async ({ skip }) => {
   skip(noPython !== undefined, noPython)

@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { runIn } from '../applications/install.ts'
 import { releasedCommand, releaseMissing } from '../e2e/upgrade/released-build.ts'
 import { buildServers } from '../support/http/http-servers.ts'
+import { mainCases, runsAllCases } from '../support/main-cases.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { playScenarios } from './play-scenarios.ts'
@@ -68,11 +69,13 @@ describe('the storage for limits, beside its memory storage', () => {
     throw new Error('The script has ended without a result.')
   }
 
-  test.for([
-    ['fixed-window', 'any-time'],
-    ['moving-window', 'on-grid'],
-    ['sliding-window-counter', 'any-time'],
-  ] as const)('decides the same with %s', async ([strategy, times], { skip }) => {
+  test.for(
+    mainCases(1, [
+      ['fixed-window', 'any-time'],
+      ['moving-window', 'on-grid'],
+      ['sliding-window-counter', 'any-time'],
+    ] as const),
+  )('decides the same with %s', async ([strategy, times], { skip }) => {
     skip(noPython !== undefined, noPython)
     const { differences, seen } = await playSequences(strategy, times)
     expect(differences).toEqual([])
@@ -81,21 +84,23 @@ describe('the storage for limits, beside its memory storage', () => {
     }
   })
 
-  test.for(['fixed-window', 'moving-window', 'sliding-window-counter'])(
-    'refuses no hit that comes 2 ms after the period, with %s',
-    async (strategy, { skip }) => {
-      skip(noPython !== undefined, noPython)
-      expect(await playSequences(strategy, 'steady')).toEqual({
-        differences: [],
-        seen: { 'hit True': 72, reset: 72 },
-      })
-    },
-  )
+  if (runsAllCases()) {
+    test.for(['fixed-window', 'moving-window', 'sliding-window-counter'])(
+      'refuses no hit that comes 2 ms after the period, with %s',
+      async (strategy, { skip }) => {
+        skip(noPython !== undefined, noPython)
+        expect(await playSequences(strategy, 'steady')).toEqual({
+          differences: [],
+          seen: { 'hit True': 72, reset: 72 },
+        })
+      },
+    )
 
-  test('never admits more with moving-window, at any time', async ({ skip }) => {
-    skip(noPython !== undefined, noPython)
-    const { differences, seen } = await playSequences('moving-window', 'any-time')
-    expect(differences).toEqual([])
-    expect(seen['hit True']).toBeGreaterThan(200)
-  })
+    test('never admits more with moving-window, at any time', async ({ skip }) => {
+      skip(noPython !== undefined, noPython)
+      const { differences, seen } = await playSequences('moving-window', 'any-time')
+      expect(differences).toEqual([])
+      expect(seen['hit True']).toBeGreaterThan(200)
+    })
+  }
 })

@@ -3,6 +3,7 @@ import { parse, stringify } from 'yaml'
 import { findProgram } from '../../bench/harness/program.ts'
 import { ADVICE } from '../../src/insight/health/doctor-checks.ts'
 import type { Priority } from '../../src/rules/priority.ts'
+import { mainCases } from '../support/main-cases.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { promtool } from './promtool.ts'
 import { readRepositoryFile } from './read-file.ts'
@@ -250,20 +251,23 @@ describe('each alert', () => {
     expect(Object.keys(CASES)).toEqual(alerts.map(({ alert }) => alert))
   })
 
-  test.for(alerts)('$alert fires only if something is wrong', ({ alert }, { skip }) => {
-    if (found !== true) return skip(found)
-    const example = CASES[alert] as Case
-    write('alerts.yml', text)
-    const { fault, alsoFiring = [], otherFaults = [], health, interval, afterMinutes } = example
-    const intervals = interval === undefined ? [...SECONDS.keys()] : [interval]
-    const tests = intervals.flatMap((each) => [
-      toPromtoolTest(fault, [alert, ...alsoFiring], each, afterMinutes),
-      ...otherFaults.map((other) => toPromtoolTest(other, [alert], each, afterMinutes)),
-      toPromtoolTest(health, [], each, afterMinutes),
-    ])
-    const suite = { rule_files: ['alerts.yml'], evaluation_interval: interval ?? '15s', tests }
-    promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
-  })
+  test.for(mainCases(2, alerts))(
+    '$alert fires only if something is wrong',
+    ({ alert }, { skip }) => {
+      if (found !== true) return skip(found)
+      const example = CASES[alert] as Case
+      write('alerts.yml', text)
+      const { fault, alsoFiring = [], otherFaults = [], health, interval, afterMinutes } = example
+      const intervals = interval === undefined ? [...SECONDS.keys()] : [interval]
+      const tests = intervals.flatMap((each) => [
+        toPromtoolTest(fault, [alert, ...alsoFiring], each, afterMinutes),
+        ...otherFaults.map((other) => toPromtoolTest(other, [alert], each, afterMinutes)),
+        toPromtoolTest(health, [], each, afterMinutes),
+      ])
+      const suite = { rule_files: ['alerts.yml'], evaluation_interval: interval ?? '15s', tests }
+      promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
+    },
+  )
 
   test.each(alerts)('$alert has a runbook', ({ alert, annotations }) => {
     expect(annotations.runbook).toBe(`docs/operation/alerts.md#${alert.toLowerCase()}`)

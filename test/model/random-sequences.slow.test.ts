@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { runsAllCases } from '../support/main-cases.ts'
 import type { Reply } from './client.ts'
 import { MemoryClient, VIRTUAL_NODES } from './memory-client.ts'
 import { type Nodes, playRandomSequences } from './random-sequences.ts'
@@ -31,15 +32,17 @@ test('a key with changing limits is answered as the documentation says, at any t
   expect(degraded).toBe(0)
 })
 
-test('checks with several steps have one verdict, with each pair of features', async () => {
-  const run = { nodes: VIRTUAL_NODES, draw: severalKeysSequence, firstSeed: 1, sequences: 250 }
-  const { failures, degraded, coverage } = await playRandomSequences(run)
-  expect(failures.join('\n\n')).toBe('')
-  expect(degraded).toBe(0)
-  expect(coverage.required(true, VIRTUAL_NODES.count).filter(([, count]) => count === 0)).toEqual(
-    [],
-  )
-})
+if (runsAllCases()) {
+  test('checks with several steps have one verdict, with each pair of features', async () => {
+    const run = { nodes: VIRTUAL_NODES, draw: severalKeysSequence, firstSeed: 1, sequences: 250 }
+    const { failures, degraded, coverage } = await playRandomSequences(run)
+    expect(failures.join('\n\n')).toBe('')
+    expect(degraded).toBe(0)
+    expect(coverage.required(true, VIRTUAL_NODES.count).filter(([, count]) => count === 0)).toEqual(
+      [],
+    )
+  })
+}
 
 test('a refund may close a window after a refusal that may have drained it', async () => {
   const run = { nodes: VIRTUAL_NODES, draw: severalKeysSequence, sequences: 1 }

@@ -6,16 +6,16 @@ import { expectJudgedShare, runOracle, TIMEOUT_MS } from './run-oracle.ts'
 import { periodsModel } from './sum/periods/play.ts'
 import { sumModel } from './sum/sum-model.ts'
 
-test(
-  'what remains is the limit minus the sum, however changes arrive',
-  async () => {
-    const model = sumModel({ nodes: [1, 2, 3, 3] })
-    expectJudgedShare('sum', await runOracle('sum', model, { firstSeed: 1, sequences: 60 }))
-  },
-  TIMEOUT_MS,
-)
-
 if (runsAllCases()) {
+  test(
+    'what remains is the limit minus the sum, however changes arrive',
+    async () => {
+      const model = sumModel({ nodes: [1, 2, 3, 3] })
+      expectJudgedShare('sum', await runOracle('sum', model, { firstSeed: 1, sequences: 60 }))
+    },
+    TIMEOUT_MS,
+  )
+
   test(
     'what is used is the sum of the running period, while periods and zones change',
     async () => {

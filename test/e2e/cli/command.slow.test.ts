@@ -8,6 +8,7 @@ import { startWeir, WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { EXIT_CODES } from '../../../src/base/terminal/exit-code.ts'
 import type { ServeAnnouncement } from '../../../src/cli/server/serve-context.ts'
 import { listenLocally } from '../../support/http/test-servers.ts'
+import { runsAllCases } from '../../support/main-cases.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 // The command as a process: what it loads, how it ends.
@@ -81,24 +82,26 @@ describe('the command loads no network library', () => {
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   })
 
-  it('for questions, which end at a node that is not there', () => {
-    const nobody = `unix:${join(folder, 'nobody.sock')}`
-    const one = ['--rule', 'demo', '--key', 'a']
-    for (const words of [
-      ['check', '--url', nobody, ...one],
-      ['gate', '--url', nobody, ...one],
-      ['peek', '--url', nobody, ...one],
-      ['explain', '--url', nobody, ...one],
-      ['reset', '--admin', nobody, ...one],
-      ['cluster', 'status', '--admin', nobody],
-    ]) {
-      const { status, stderr } = weirWithoutNetwork(...words)
-      expect({ status, stderr }).toMatchObject({
-        status: EXIT_CODES.unreachable,
-        stderr: expect.stringMatching(/^weir: no answer from unix:/),
-      })
-    }
-  })
+  if (runsAllCases()) {
+    it('for questions, which end at a node that is not there', () => {
+      const nobody = `unix:${join(folder, 'nobody.sock')}`
+      const one = ['--rule', 'demo', '--key', 'a']
+      for (const words of [
+        ['check', '--url', nobody, ...one],
+        ['gate', '--url', nobody, ...one],
+        ['peek', '--url', nobody, ...one],
+        ['explain', '--url', nobody, ...one],
+        ['reset', '--admin', nobody, ...one],
+        ['cluster', 'status', '--admin', nobody],
+      ]) {
+        const { status, stderr } = weirWithoutNetwork(...words)
+        expect({ status, stderr }).toMatchObject({
+          status: EXIT_CODES.unreachable,
+          stderr: expect.stringMatching(/^weir: no answer from unix:/),
+        })
+      }
+    })
+  }
 
   it('but to serve: without it the command fails', () => {
     const { status, stderr } = weirWithoutNetwork('serve', '--rules', rules, ...ANY_PORTS)

@@ -63,21 +63,23 @@ function aboveLimit(report: Report): number[] {
   return columnOf(report, 'Requests of the demand during the split', 'above the limit').map(Number)
 }
 
-test('each policy admits what its definition says, and a healthy cluster no more than the limit', async () => {
-  const report = await reportOf('partition --rules RULES --rule api --split 2,1 --for 20s')
-  const [majority = 0, share = 0, closed, open = 0, fair, healthy] = aboveLimit(report)
-  // A third of the rate in the 10 s after the hold, and the whole rate for 20 s.
-  expect(Math.abs(majority - share - 33)).toBeLessThan(8)
-  expect(Math.abs(open - 200)).toBeLessThan(20)
-  expect(share).toBeLessThan(20)
-  expect(closed).toBeLessThan(20)
-  expect(fair).toBeLessThan(open / 2)
-  expect(healthy).toBe(0)
-  const text = report.findings?.map((one) => `${one.subject}: ${one.text}`).join('\n')
-  expect(text).toMatch(/^fair: .* loses none of its requests/m)
-  expect(text).toMatch(/logins.* choose share.*\n.*API, choose fair/)
-  expect(report.findings?.at(-1)?.code).toBe('on_partition: fair')
-})
+if (runsAllCases()) {
+  test('each policy admits what its definition says, and a healthy cluster no more than the limit', async () => {
+    const report = await reportOf('partition --rules RULES --rule api --split 2,1 --for 20s')
+    const [majority = 0, share = 0, closed, open = 0, fair, healthy] = aboveLimit(report)
+    // A third of the rate in the 10 s after the hold, and the whole rate for 20 s.
+    expect(Math.abs(majority - share - 33)).toBeLessThan(8)
+    expect(Math.abs(open - 200)).toBeLessThan(20)
+    expect(share).toBeLessThan(20)
+    expect(closed).toBeLessThan(20)
+    expect(fair).toBeLessThan(open / 2)
+    expect(healthy).toBe(0)
+    const text = report.findings?.map((one) => `${one.subject}: ${one.text}`).join('\n')
+    expect(text).toMatch(/^fair: .* loses none of its requests/m)
+    expect(text).toMatch(/logins.* choose share.*\n.*API, choose fair/)
+    expect(report.findings?.at(-1)?.code).toBe('on_partition: fair')
+  })
+}
 
 test.each([
   ['--rule login', '5/h sliding-window. One key sends 15 requests in 5 s'],

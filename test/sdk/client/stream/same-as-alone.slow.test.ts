@@ -7,6 +7,7 @@ import { PRIORITIES } from '../../../../src/rules/priority.ts'
 import type { Check, JointClient } from '../../../../src/sdk/client/index.ts'
 import { openStreams, Relay, turnsUntil } from '../../../support/http/check-streams.ts'
 import { openClient, startServers } from '../../../support/http/test-servers.ts'
+import { mainCases } from '../../../support/main-cases.ts'
 import { PATIENCE_MS } from '../../../support/patience.ts'
 import { usePatientTimers } from '../../../support/patient-clock.ts'
 import { makeLate } from '../../../support/processes/late-nodes.ts'
@@ -167,7 +168,7 @@ async function resultsOf(
   return Promise.all(results)
 }
 
-test.each(Object.entries(FAULTS))(
+test.each(mainCases(2, Object.entries(FAULTS)))(
   'with %s, each check of a group ends as it does alone',
   async (name, fault) => {
     if (fault.deadlineMs !== undefined) usePatientTimers()

@@ -11,7 +11,6 @@ import { onNewNodes } from '../../support/processes/lasting-cluster.ts'
 
 // Limits change on three real nodes. Each limit counts everything that a customer has used. All
 // customers of a group are served at the same time; the tests compare what they were answered.
-// `changed-limits.nightly.test.ts` has smaller and temporary limits.
 
 describe('a customer who has used 7 of 50 tokens when all nodes restart', () => {
   const others = MAIN_VARIANTS.filter(({ source }) => source === 'run-time-key').slice(1)
