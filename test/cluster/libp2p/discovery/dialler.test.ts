@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Dialler } from '../../../../cluster/libp2p/discovery/dialler.ts'
+import { RefusedLinks } from '../../../../cluster/libp2p/discovery/refused-links.ts'
 import type { Libp2pFault } from '../../../../cluster/libp2p/fault.ts'
 
 test('a dial that times out leaves nothing at the signal of its seed', async () => {
@@ -10,7 +11,11 @@ test('a dial that times out leaves nothing at the signal of its seed', async () 
   const dial = (_address: unknown, { signal }: { signal: AbortSignal }) =>
     new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
   const faults: Libp2pFault[] = []
-  const dependencies = { node: { peerId: 'self', dial }, onFault: faults.push.bind(faults) }
+  const dependencies = {
+    node: { peerId: 'self', dial },
+    refusedLinks: new RefusedLinks({ has: () => false, isConnected: () => false }),
+    onFault: faults.push.bind(faults),
+  }
   const { signal } = new AbortController()
   const dialler = new Dialler(dependencies as never, 1)
   await dialler.dial('/ip4/127.0.0.1/tcp/1', undefined, signal, 'connection')
