@@ -91,8 +91,10 @@ test.each(DIRECTIONS)(
     for (const node of cluster.nodes) await isAt(node, 'exact')
     const [honest, greedy] = [await newKey(owner, 'fair'), await newKey(owner, 'fair')]
     const left = 8
-    for (const check of [honest, greedy, greedy])
-      await checkAt(owner, { ...check, cost: BURST - left })
+    const cost = BURST - left
+    for (const check of [honest, greedy]) await checkAt(owner, { ...check, cost })
+    // Nothing shows when gossip has brought a refusal, because a repair can bring the counts earlier.
+    expect(await checkAt(asked, { ...greedy, cost })).toMatchObject({ allowed: false })
     await cluster.nextGossipOf(owner, 'fair')
     owner.process.kill('SIGSTOP')
     try {
