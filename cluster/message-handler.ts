@@ -14,30 +14,30 @@ import type { Membership } from './membership/membership.ts'
 import type { MembershipSync } from './membership/membership-sync.ts'
 import type { PeerMetadataTable } from './membership/peer-metadata.ts'
 import type { Refusals } from './membership/refusals.ts'
-import type {
-  ForwardMessage,
-  GossipMessage,
-  Heartbeat,
-  HeartbeatMessage,
-  LocalSyncMessage,
-  MemberRecord,
-  MembershipSyncMessage,
-  Message,
-  OwnershipTransferMessage,
-  RepairMessage,
-  ReplyMessage,
-  SettingsMessage,
+import {
+  type ForwardMessage,
+  type GossipMessage,
+  type Heartbeat,
+  type HeartbeatMessage,
+  type LocalSyncMessage,
+  type MemberRecord,
+  type MembershipSyncMessage,
+  type Message,
+  type OwnershipTransferMessage,
+  type RepairMessage,
+  type ReplyMessage,
+  type SettingsMessage,
+  UNSOLICITED_ROUND,
 } from './message.ts'
-import { UNSOLICITED_ROUND } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { Zones } from './replication/zones.ts'
-import { FORWARD_STALE_MS } from './resource-limits.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import type { RequestRouter } from './routing/request-router.ts'
+import { FORWARD_STALE_MS } from './routing/resource-limits.ts'
 
 export interface MessageHandlerDependencies {
   readonly membership: Membership

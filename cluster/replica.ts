@@ -33,13 +33,6 @@ import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import { LostCopies } from './replication/lost-copies.ts'
 import { ReplicaSets } from './replication/replica-sets.ts'
-import {
-  DECISION_INPUTS,
-  RESYNC_AFTER_STALL_MS,
-  STALL_MS,
-  SWEEP_ROWS_PER_TICK,
-  SWEEP_TICKS_MIN,
-} from './resource-limits.ts'
 import { AwaitedKeys } from './routing/awaited-keys.ts'
 import { Forwarder } from './routing/forwarder.ts'
 import { type Deadline, type InFlightCheck, NO_TRIED_NODES } from './routing/in-flight-check.ts'
@@ -47,7 +40,8 @@ import { KeyQueues } from './routing/key-queues.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
-import { ROUTINE, TickSchedule } from './tick-schedule.ts'
+import { DECISION_INPUTS, ROUTINE, TickSchedule } from './tick-schedule.ts'
+import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK, SWEEP_TICKS_MIN } from './timing.ts'
 import type { LinkChange } from './transport.ts'
 import { WorkBudget } from './work-budget.ts'
 

@@ -7,20 +7,32 @@ import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import type { Membership } from './membership/membership.ts'
 import type { Message } from './message.ts'
 import type { ReplicatedState } from './replicated-state.ts'
+import type { Forwarder } from './routing/forwarder.ts'
+import type { KeyQueues } from './routing/key-queues.ts'
+import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import {
-  BUSY_INPUTS,
   IDLE_TICK_MS,
+  largeRestTickMs,
   REST_AFTER_MS,
   REST_TICK_MS,
   STALL_MS,
   TICK_MS,
-  WAITING_TICK_MS,
-} from './resource-limits.ts'
-import type { Forwarder } from './routing/forwarder.ts'
-import type { KeyQueues } from './routing/key-queues.ts'
-import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
-import { largeRestTickMs } from './timing.ts'
+} from './timing.ts'
 import type { WorkBudget } from './work-budget.ts'
+
+/**
+ * A node is busy when it has this many forwards, or messages that are not routine, within
+ * `REST_TICK_MS`. Fewer: a node with few checks spends most of its processor time on ticks. More: it
+ * spends that time on timers, which a resting node sets for each forward.
+ */
+export const BUSY_INPUTS = 20
+/** A check that needs no other node sets no timer, so it counts as this part of an input. */
+export const DECISION_INPUTS = 1 / 8
+/**
+ * How long a node sleeps at most while it joins, leaves, or waits for a peer of a large cluster.
+ * Longer: it takes more of its own stalls for delays of the peers.
+ */
+const WAITING_TICK_MS = 50
 
 /** Messages for which no check waits. They do not end the rest of a node. */
 export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([

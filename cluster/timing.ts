@@ -1,12 +1,70 @@
-import {
-  FANOUT,
-  GOSSIP_JITTER,
-  HEARTBEAT_TIMEOUT_INTERVALS,
-  LARGE_REST_TICK_MS_MAX,
-  RELAY_INTERVALS,
-  SUSPECT_MISSED_HEARTBEATS,
-  SUSPICION_TIMEOUT_MS,
-} from './resource-limits.ts'
+// The times that several mechanisms share: ticks, gossip, and the detection of failures.
+
+/** How often `tick` is called while a node has work. Forward timeouts have this resolution. */
+export const TICK_MS = 10
+/**
+ * How long a node without work sleeps at most, until it rests. Longer: it notices some changes later,
+ * such as overload. Shorter: it takes more processor time.
+ */
+export const IDLE_TICK_MS = 100
+/** A node rests when it has not been busy for this long. */
+export const REST_AFTER_MS = 1_000
+/**
+ * How long a resting node sleeps at most. Longer: a tick that is slightly late looks like a long
+ * stall, and the node notices failures later.
+ */
+export const REST_TICK_MS = 300
+/** The same in a large cluster, however long its gossip interval is. Below `RESYNC_AFTER_STALL_MS`. */
+export const LARGE_REST_TICK_MS_MAX = 1_100
+/**
+ * A tick that is late by more than this was delayed by this node itself. The time does not count as
+ * silence of others.
+ */
+export const STALL_MS = 20
+/**
+ * After a longer stall, other nodes may have decided checks of this node's keys. It gets their
+ * counts before it decides again.
+ */
+export const RESYNC_AFTER_STALL_MS = 1_500
+
+/**
+ * Keys whose counts are sent in one tick; the rest wait for the next. This allows 100,000 keys per
+ * second, with one millisecond of work at a time.
+ */
+export const DELTA_KEYS_PER_TICK = 1_000
+/** Table rows that a tick checks for expired entries: a million rows within two minutes. */
+export const SWEEP_ROWS_PER_TICK = 128
+/** A node that sleeps makes up for its ticks, but reads a table only once in so many: ten seconds. */
+export const SWEEP_TICKS_MIN = 1_000
+
+/**
+ * Default gossip interval. Each interval has a jitter of ±10 % so that the nodes do not send at the
+ * same time.
+ */
+export const GOSSIP_INTERVAL_MS = 500
+export const GOSSIP_INTERVAL_MS_MAX = 10_000
+export const GOSSIP_JITTER = 0.1
+/** Default number of peers to which a gossip frame is sent at once. */
+export const FANOUT = 3
+
+/** A member has missed a heartbeat when it was silent for this many gossip intervals. */
+export const HEARTBEAT_TIMEOUT_INTERVALS = 1.5
+/** In a large cluster, a heartbeat needs up to this many gossip intervals more to reach a member. */
+const RELAY_INTERVALS = 1
+/**
+ * Missed heartbeats before a member is suspect, and the time after which a suspect member is dead.
+ */
+export const SUSPECT_MISSED_HEARTBEATS = 3
+export const SUSPICION_TIMEOUT_MS = 3_000
+/**
+ * A majority enforces the full limit again only after a partition has lasted this long. Before
+ * that, the cause may be a crash.
+ */
+export const PARTITION_HOLD_MS = 10_000
+/** How long a node that has left waits until its counts are handed over. */
+export const HAND_OVER_MS_MAX = 15_000
+/** Default time after which a dead or left member is forgotten and no longer dialled. */
+export const FORGET_AFTER_MS = 600_000
 
 /**
  * The times that follow from the gossip interval and the `ClusterMode`. The values in the comments are

@@ -1,14 +1,19 @@
-import {
-  PASS_PAUSES_MS_MAX,
-  PASS_STEPS_MAX,
-  REST_AFTER_MS,
-  STALL_MS,
-  STEP_MS,
-  STEP_PAUSE_LATE_FACTOR,
-  STEP_PAUSE_MS_MAX,
-  STEP_ROWS_MAX,
-  STEP_ROWS_MIN,
-} from './resource-limits.ts'
+import { REST_AFTER_MS, STALL_MS } from './timing.ts'
+
+/** How long a step of background work should take; see `WorkBudget`. Longer: checks wait for it. */
+export const STEP_MS = 10
+/** Table rows in such a step. With fewer, the frames and ticks cost more than the rows. */
+export const STEP_ROWS_MIN = 256
+export const STEP_ROWS_MAX = 4_096
+/** After a step of a late node, the work pauses for this many times the delay. Longer: repairs end later. */
+const STEP_PAUSE_LATE_FACTOR = 3
+export const STEP_PAUSE_MS_MAX = 300
+/**
+ * A pass over all tables has at most so many steps, as far as `STEP_ROWS_MAX` allows, and pauses for at most
+ * this time in all. More: a sidecar that is killed after 2 s has not handed over its quotas.
+ */
+const PASS_STEPS_MAX = 32
+const PASS_PAUSES_MS_MAX = 1_000
 
 /** The kinds of background work. A row that is pushed to three peers costs far more than one in a digest. */
 export type Job = 'digest' | 'repair' | 'push' | 'near keys'

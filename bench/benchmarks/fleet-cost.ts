@@ -1,8 +1,5 @@
-import {
-  GOSSIP_INTERVAL_MS,
-  REPLICATION_FACTOR,
-  REPLICATION_SIZES,
-} from '../../cluster/resource-limits.ts'
+import { REPLICATION_FACTOR, REPLICATION_SIZES } from '../../cluster/membership/cluster-mode.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import { markdownTable } from '../results/markdown-table.ts'
 import { numberText } from '../results/row.ts'
 

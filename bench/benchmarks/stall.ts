@@ -1,4 +1,4 @@
-import { SNAPSHOT_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { SNAPSHOT_INTERVAL_MS } from '../../cluster/wire/snapshot.ts'
 import type { ChurnJob, ChurnResult } from '../processes/churn.ts'
 import {
   type Benchmark,

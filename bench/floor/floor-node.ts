@@ -5,7 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { pack, unpack } from 'msgpackr'
 import { createLibp2pNode, type Libp2pNode } from '../../cluster/libp2p/libp2p-node.ts'
 import { createIdentity } from '../../cluster/libp2p/security/identity.ts'
-import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 
 export const HOST = '127.0.0.1'
 const TOPIC = 'floor'

@@ -1,5 +1,6 @@
 import { seededRandom } from '../../cluster/random.ts'
-import { FORWARD_TIMEOUT_MS_MAX, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Rule } from '../../src/core/limiter/policy.ts'
 import { Node } from '../../src/core/node/node.ts'

@@ -1,4 +1,4 @@
-import { TICK_MS } from '../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../cluster/timing.ts'
 import type { CheckRequest } from '../../src/core/limiter/check.ts'
 import type { LimitPolicy } from '../../src/core/limiter/policy.ts'
 import type { KeyStore } from '../../src/core/limiter/store/key-store.ts'

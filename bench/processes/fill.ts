@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { TICK_MS } from '../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../cluster/timing.ts'
 import { serveJobs } from '../harness/job-process.ts'
 import { createSingleNode, tick } from '../harness/single-node.ts'
 import { type KeyLimits, keyText, limitsByKey, RULE } from '../load/workload.ts'

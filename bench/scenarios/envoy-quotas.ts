@@ -1,6 +1,6 @@
 import { Agent } from 'node:http'
 import { setTimeout as after } from 'node:timers/promises'
-import { ALLOTMENT_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../cluster/regions/resource-limits.ts'
 import { Envoy, envoyPackage } from '../../test/support/envoy/envoy.ts'
 import { QuotaEnvoy } from '../../test/support/envoy/quotas/quota-envoy.ts'
 import { requestStatus } from '../../test/support/envoy/quotas/quota-load.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { ALLOTMENT_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../cluster/regions/resource-limits.ts'
 import { missingForLongLink } from '../../test/support/regions/long-link.ts'
 import {
   offer,

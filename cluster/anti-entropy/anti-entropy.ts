@@ -11,25 +11,23 @@ import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
+import { HAND_OVER_MS_MAX, sliceSealedAfterMs, turnMsMax, unnoticedStallMs } from '../timing.ts'
+import { FRAME_DIGESTS_MAX } from '../wire/resource-limits.ts'
+import { STEP_ROWS_MAX, type WorkBudget } from '../work-budget.ts'
+import { type DigestComparison, DigestScan } from './digest-scan.ts'
+import { pushedCounts } from './push.ts'
 import {
   ANTI_ENTROPY_INTERVAL_MS,
   CALM_ANTI_ENTROPY_INTERVAL_MS,
   COMPARISON_INTERVAL_MS,
   COMPARISONS_PER_INTERVAL,
   COPIES_REPAIR_MS,
-  FRAME_DIGESTS_MAX,
-  HAND_OVER_MS_MAX,
   JOIN_PROGRESS_MS,
   JOINER_REPAIR_BATCHES_PER_TICK,
   LARGE_RESYNC_INTERVAL_MS,
   LATE_SCAN_REST_MS,
   REPAIR_JOBS_MAX,
-  STEP_ROWS_MAX,
-} from '../resource-limits.ts'
-import { sliceSealedAfterMs, turnMsMax, unnoticedStallMs } from '../timing.ts'
-import type { WorkBudget } from '../work-budget.ts'
-import { type DigestComparison, DigestScan } from './digest-scan.ts'
-import { pushedCounts } from './push.ts'
+} from './resource-limits.ts'
 
 /** A repair in progress. Each tick sends a bounded number of rows. */
 interface RepairJob {

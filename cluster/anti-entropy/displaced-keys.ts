@@ -1,8 +1,11 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { ScanCursor } from '../replicated-state.ts'
-import { COPIES_REPAIR_MS, RELINKING_MS } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
 import { type PushDependencies, pushNextBatch } from './push.ts'
+import { COPIES_REPAIR_MS } from './resource-limits.ts'
+
+/** When a node has all its links again after a split, its peers may still lack some for this long. */
+const RELINKING_MS = 60_000
 
 /**
  * After a split, all replicas of a key may be nodes of the other side. Comparisons bring them only the

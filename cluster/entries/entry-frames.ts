@@ -1,5 +1,5 @@
 import { utf8Length } from '../../crdt/utf8.ts'
-import { FRAME_BYTES_MAX } from '../resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../wire/resource-limits.ts'
 import { type EntryWrite, hasSameOrigin } from './entry.ts'
 import { ENTRY_BATCH_BYTES_MAX, FRAME_ENTRIES_MAX } from './resource-limits.ts'
 

@@ -1,4 +1,4 @@
-/** Intervals and maximums of entries; `../resource-limits.ts` has those of the rest of the protocol. */
+/** Intervals and maximums of entries. */
 
 /**
  * Entries that operators set at run time, such as limits: their maximum number, including removed

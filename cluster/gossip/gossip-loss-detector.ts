@@ -1,4 +1,13 @@
-import { GOSSIP_LOSS_TIMEOUT_MS, GOSSIP_PENDING_FRAMES_MAX } from '../resource-limits.ts'
+/**
+ * A gossip frame is lost if it has not arrived this long after a heartbeat that announced it.
+ * Shorter: a stall of this node looks like a loss.
+ */
+export const GOSSIP_LOSS_TIMEOUT_MS = 400
+/**
+ * Frames of one sender that have arrived before a heartbeat announced them. Further ones count as
+ * lost, which costs one comparison.
+ */
+const GOSSIP_PENDING_FRAMES_MAX = 4_096
 
 /** The sequence number that a heartbeat announced, and when it arrived. */
 interface AnnouncedSequence {

@@ -2,7 +2,16 @@ import type { Counts } from '../../crdt/counts.ts'
 import type { Random } from '../random.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
 import type { Recipient } from '../replication/replica-sets.ts'
-import { DELTA_KEYS_PER_TICK, EARLY_FLUSH_MS, GOSSIP_JITTER } from '../resource-limits.ts'
+import { DELTA_KEYS_PER_TICK, GOSSIP_JITTER } from '../timing.ts'
+
+/**
+ * Minimum time between two early flushes. Shorter: a crash loses less, but more frames are sent.
+ */
+export const EARLY_FLUSH_MS = 50
+/**
+ * An early flush is requested when the unsent admissions of a key reach this share of its burst.
+ */
+export const EARLY_FLUSH_BURST_SHARE = 0.1
 
 type RecipientsOf = (hashHi: number) => readonly Recipient[]
 type CountsByRecipient = ReadonlyMap<Recipient, readonly Counts[]>

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Random } from '../random.ts'
-import { FANOUT } from '../resource-limits.ts'
+import { FANOUT } from '../timing.ts'
 
 /**
  * The peers to which a node of a large cluster sends a heartbeat in each interval. With this number,

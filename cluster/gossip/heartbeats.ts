@@ -4,7 +4,7 @@ import { type Heartbeat, type HeartbeatMessage, isGone } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { PartitionWeightTables } from '../partition/weight-tables.ts'
 import type { Random } from '../random.ts'
-import { HEARTBEAT_TIMEOUT_INTERVALS } from '../resource-limits.ts'
+import { HEARTBEAT_TIMEOUT_INTERVALS } from '../timing.ts'
 import { GossipLossDetector } from './gossip-loss-detector.ts'
 import { HeartbeatTargets } from './heartbeat-targets.ts'
 

@@ -1,7 +1,9 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Outbox } from '../outbox.ts'
-import { HAND_OVER_RESEND_MS } from '../resource-limits.ts'
 import { FIRST_HAND_OVER_ID, type HandOverSentMessage } from './hand-over-message.ts'
+
+/** A node that has left asks a peer again for its confirmation after this time. */
+const HAND_OVER_RESEND_MS = 5_000
 
 /**
  * The confirmations for which a leaving node waits. A link keeps its order, so only the last request to

@@ -1,17 +1,24 @@
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
 import type { ScanCursor } from '../replicated-state.ts'
-import {
-  HAND_OVER_PART_KEYS,
-  HAND_OVER_SETTLE_MS,
-  HAND_OVER_SETTLE_MS_MAX,
-  HAND_OVER_TURN_MS,
-  HAND_OVER_TURNS_MS_MAX,
-  HAND_OVERS_AT_ONCE_MAX,
-} from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
 import type { Confirmations } from './confirmations.ts'
 import { heardPeers, leavingPeers } from './peers-of-leaver.ts'
+
+/**
+ * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
+ * if others leave at the same time, it begins again for each of them.
+ */
+export const HAND_OVER_SETTLE_MS = 50
+/** It waits at most this long for that, because other nodes may leave one by one until it is killed. */
+const HAND_OVER_SETTLE_MS_MAX = 200
+/** Time between the turns of nodes that leave together, and between the first and the last. */
+const HAND_OVER_TURN_MS = 250
+export const HAND_OVER_TURNS_MS_MAX = 7_000
+/** If more nodes leave together, they take turns even without fast limits. */
+export const HAND_OVERS_AT_ONCE_MAX = 24
+/** If many leave, each sends a peer about so many keys, and then waits for its confirmation. */
+const HAND_OVER_PART_KEYS = 2_048
 
 const FIRST_BATCH: ScanCursor = { rule: 0, row: 0 }
 

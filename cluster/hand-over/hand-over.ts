@@ -4,11 +4,14 @@ import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
 import { type PushDependencies, pushedCounts } from '../anti-entropy/push.ts'
 import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
 import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
-import { HAND_OVER_COMPARISON_MS, HAND_OVER_MS_MAX } from '../resource-limits.ts'
+import { HAND_OVER_MS_MAX } from '../timing.ts'
 import { Confirmations } from './confirmations.ts'
 import { DrainCopies } from './drain-copies.ts'
 import { HandOverSender } from './hand-over-sender.ts'
 import { hasStayingPeer, heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
+
+/** With full replication, a node that has left waits at most this long for comparisons, which find lost gossip. */
+const HAND_OVER_COMPARISON_MS = 1_000
 
 export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy

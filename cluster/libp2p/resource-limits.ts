@@ -1,6 +1,6 @@
 /**
  * Times and maximums of the libp2p adapter. Values that peers must agree on are in
- * `cluster/resource-limits.ts`.
+ * `cluster/wire/resource-limits.ts`.
  */
 
 /**

@@ -1,19 +1,29 @@
 import { type Counts, type MergeResult, NO_COUNTS } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
+import { EARLY_FLUSH_MS } from '../gossip/gossip-schedule.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { LocalSyncMessage, SyncState } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import {
-  DELTA_KEYS_PER_TICK,
-  EARLY_FLUSH_MS,
-  LOCAL_SYNC_BACKOFF_MS_MAX,
-  LOCAL_SYNC_GRACE_MS,
-  LOCAL_SYNC_HISTORY,
-  LOCAL_SYNC_INTERVAL_MS,
-  LOCAL_SYNC_VALID_MS,
-} from '../resource-limits.ts'
+import { DELTA_KEYS_PER_TICK } from '../timing.ts'
+
+/**
+ * How long an acknowledgement is valid after the acknowledged counts were sent. Longer: slow links
+ * and stalls do less harm, but in a partition a node waits longer until it continues alone.
+ */
+export const LOCAL_SYNC_VALID_MS = 1_000
+/** Maximum time between two sync messages of a node with local mode rules. */
+export const LOCAL_SYNC_INTERVAL_MS = 250
+/** How long a node may be out of sync before it leaves the bounded state. */
+const LOCAL_SYNC_GRACE_MS = 250
+/** Maximum time that a node decides alone before it tries to become bounded again. */
+const LOCAL_SYNC_BACKOFF_MS_MAX = 60_000
+/**
+ * Number of sync messages whose send times and counts are remembered: one per tick, for as long as
+ * an acknowledgement is valid.
+ */
+export const LOCAL_SYNC_HISTORY = 128
 
 /** How this node may decide checks of local mode rules. */
 export type LocalModePeers =

@@ -1,5 +1,19 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { CLOCK_OFFSET_WINDOW_MS } from '../resource-limits.ts'
+
+/**
+ * How long the fastest frame of a peer determines its clock offset; afterwards it counts for one
+ * more window.
+ */
+export const CLOCK_OFFSET_WINDOW_MS = 10_000
+/**
+ * Entries further in the future than this are rejected, because the clock of a node must be wrong.
+ */
+export const CLOCK_AHEAD_MS_MAX = 1_000
+/**
+ * A node that has started further in the future is no member: it would outdate its next process. Lower:
+ * if clocks differ by a few seconds, each start would split the cluster for a moment.
+ */
+export const START_AHEAD_MS_MAX = 5_000
 
 /**
  * Estimates how old a frame is, by the clock of the peer that sent it. During a network partition a

@@ -1,11 +1,40 @@
 import type { MemberState } from '../message.ts'
-import {
-  ALL_COPIES_REPLICATION_SIZES,
-  FULL_REPLICATION_AFTER_MS,
-  REPLICATION_FACTOR,
-  REPLICATION_SIZES,
-  SMALL_CLUSTER_MEMBERS_MAX,
-} from '../resource-limits.ts'
+
+/**
+ * A cluster with more members is large: its heartbeats go to a few peers, and rumours are not
+ * broadcast. Higher: the work of each node grows with the members, and much faster when they are late.
+ */
+export const SMALL_CLUSTER_MEMBERS_MAX = 8
+/**
+ * Up to this size, a link opens together with its connection for gossipsub. Further nodes link first,
+ * and connect later. Higher: checks wait for the handshakes when several nodes start at once.
+ */
+export const CONNECTED_NODES_MAX = 3
+
+/**
+ * Replicas of a key in a large cluster: two may die at the same time, and a third still has its
+ * counts. More: more traffic for each key.
+ */
+export const REPLICATION_FACTOR = 3
+/**
+ * A single replica would be the owner itself, and no other node could take over its keys. Above the
+ * maximum, use full replication.
+ */
+export const REPLICATION_FACTOR_MIN = 2
+export const REPLICATION_FACTOR_MAX = 16
+/**
+ * With more than `partialAbove` members, a key has `REPLICATION_FACTOR` replicas instead of one on
+ * every node. With `fullAt` members or fewer, every node is a replica again at once. In between, that
+ * takes `FULL_REPLICATION_AFTER_MS`.
+ */
+export const REPLICATION_SIZES = { partialAbove: SMALL_CLUSTER_MEMBERS_MAX, fullAt: 6 } as const
+/** The same if other nodes than the replicas rely on a key's counts; see `ClusterMode`. */
+const ALL_COPIES_REPLICATION_SIZES = { partialAbove: 16, fullAt: 12 } as const
+/**
+ * Shorter: the extra pods of a deployment switch the mode with each step. Longer: new nodes have
+ * another mode than their peers for longer.
+ */
+const FULL_REPLICATION_AFTER_MS = 30_000
 
 /**
  * How many nodes replicate each key: all, a fixed number, or depending on the number of members.

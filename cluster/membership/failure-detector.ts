@@ -1,8 +1,12 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { ContactList } from '../message.ts'
-import { GOSSIP_INTERVAL_MS_MAX } from '../resource-limits.ts'
 import { memberHash } from '../ring/placement.ts'
-import { deadAfterMs, heartbeatTimeoutMs, suspectAfterMs } from '../timing.ts'
+import {
+  deadAfterMs,
+  GOSSIP_INTERVAL_MS_MAX,
+  heartbeatTimeoutMs,
+  suspectAfterMs,
+} from '../timing.ts'
 import type { ClusterMode } from './cluster-mode.ts'
 
 /** Result of checking how long a member has been silent. */

@@ -1,11 +1,18 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import {
-  JOIN_MS_MAX,
-  JOIN_MS_PER_MEMBER,
-  JOIN_SETTLE_MS,
-  JOIN_TIMEOUT_MS,
-  SEED_JOIN_TIMEOUT_MS,
-} from '../resource-limits.ts'
+
+/** A node that finds no other node to join continues alone after this time. */
+export const JOIN_TIMEOUT_MS = 3_000
+/**
+ * The same for a node that is one of its own seeds. Its peers dial it after a pause of up to 6 s. The
+ * failed dial before that pause and the handshake after it take up to a second each.
+ */
+export const SEED_JOIN_TIMEOUT_MS = 8_000
+/** Maximum time that a joining node waits while it still receives the counts of its keys. */
+export const JOIN_MS_MAX = 60_000
+/** It waits this much longer for each further member. A pod with 50m needs half of that for a link. */
+const JOIN_MS_PER_MEMBER = 1_000
+/** Joining nodes that found only other joining nodes become active together after this time. */
+export const JOIN_SETTLE_MS = 750
 
 /** What the transport knows about the seeds. See `Transport`. Default of both: false. */
 export interface JoinBarrierOptions {

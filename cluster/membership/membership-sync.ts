@@ -2,15 +2,20 @@ import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
 import { leavingPeers } from '../hand-over/peers-of-leaver.ts'
 import type { MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import {
-  ABSENCE_INTERVAL_MS,
-  FRAME_MEMBERS_MAX,
-  LEAVES_SPREAD_MS,
-  MEMBERSHIP_SYNCS_PER_INTERVAL,
-} from '../resource-limits.ts'
+import { FRAME_MEMBERS_MAX } from '../wire/resource-limits.ts'
 import type { Absence } from './absence.ts'
 import type { Membership } from './membership.ts'
 import type { Refusals } from './refusals.ts'
+
+/**
+ * Peers to which a node of a large cluster sends all members in one gossip interval. More: outdated
+ * peers are up to date sooner, but receive more frames.
+ */
+export const MEMBERSHIP_SYNCS_PER_INTERVAL = 2
+/** Busy nodes handle the same leaves up to this much later than others. */
+const LEAVES_SPREAD_MS = 3_000
+/** While dead members may be alive, a node asks one peer this often for evidence of their end. */
+export const ABSENCE_INTERVAL_MS = 1_000
 
 /**
  * Sends all members to a peer on the stream, when a link opens and when the peer acts on another

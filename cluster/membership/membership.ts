@@ -1,17 +1,12 @@
 import { type Actor, type NodeId, startOfIncarnation, withId } from '../../crdt/node-id.ts'
 import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
-import {
-  CONNECTION_REFUSED_DOUBT_MS,
-  FORGET_AFTER_MS,
-  MEMBERS_MAX,
-  REFUTATION_MAX,
-  START_AHEAD_MS_MAX,
-} from '../resource-limits.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
-import { returnMs } from '../timing.ts'
+import { FORGET_AFTER_MS, returnMs } from '../timing.ts'
+import { MEMBERS_MAX, REFUTATION_MAX } from '../wire/resource-limits.ts'
 import type { Absence } from './absence.ts'
+import { START_AHEAD_MS_MAX } from './clock-offsets.ts'
 import { ClusterMode } from './cluster-mode.ts'
 import { EVIDENCE, type Evidence } from './evidence/evidence.ts'
 import { EvidenceRules } from './evidence/evidence-rules.ts'
@@ -29,6 +24,12 @@ import { Roster } from './roster.ts'
 import { RumourQueue } from './rumour-queue.ts'
 import type { Standing } from './standing.ts'
 import type { Votes } from './votes.ts'
+
+/**
+ * A refused connection does not confirm a death if the member was heard this long after its link
+ * was lost, because then another member still hears it.
+ */
+export const CONNECTION_REFUSED_DOUBT_MS = 250
 
 export interface MembershipOptions {
   /** How long this node remembers a member that has left or died. */

@@ -7,17 +7,17 @@ import {
   type Objection,
 } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import {
-  CLOCK_AHEAD_MS_MAX,
-  OUTDATED_MS,
-  REFUSAL_MS,
-  SEED_JOIN_TIMEOUT_MS,
-  START_AHEAD_MS_MAX,
-} from '../resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX, START_AHEAD_MS_MAX } from './clock-offsets.ts'
+import { SEED_JOIN_TIMEOUT_MS } from './join-barrier.ts'
 import { isRingState } from './member-record.ts'
 import type { Membership } from './membership.ts'
 import type { PeerMetadataTable } from './peer-metadata.ts'
 import type { SeedContactOptions } from './seed-contact.ts'
+
+/** A node in service is refused after this time. Lower: peers that all restart could make it unready. */
+export const REFUSAL_MS = 5_000
+/** An objection to the identity of a node holds this long, also without a link. Several redials fit in. */
+const OUTDATED_MS = 10_000
 
 export interface RefusalsOptions extends Pick<SeedContactOptions, 'joinsCluster' | 'isSibling'> {
   /** See `Transport.listRefusedLinks`. Default: none. */

@@ -1,5 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { RUMOUR_REPEATS } from '../resource-limits.ts'
+
+/** Number of gossip frames that repeat a changed member record. */
+export const RUMOUR_REPEATS = 4
 
 /**
  * Members whose records are to be repeated in gossip, and how many times. The one that has waited

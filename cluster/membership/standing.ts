@@ -1,6 +1,8 @@
-import { FIRST_LINK_GRACE_MS } from '../resource-limits.ts'
 import type { Member } from './member.ts'
 import type { Attendance } from './votes.ts'
+
+/** A known member that was never linked counts as unreachable only after this time. */
+export const FIRST_LINK_GRACE_MS = 2_000
 
 interface Consequences {
   /** Whether the member owns keys. */

@@ -1,5 +1,5 @@
-import { ALLOTMENT_MS, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../resource-limits.ts'
-import { heartbeatTimeoutMs } from '../timing.ts'
+import { ALLOTMENT_MS } from '../regions/resource-limits.ts'
+import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../timing.ts'
 
 /**
  * What one side of a network partition may admit.

@@ -3,9 +3,14 @@ import type { Membership } from '../membership/membership.ts'
 import { isMajority, VOTE_PRECISION } from '../membership/votes.ts'
 import { isGone } from '../message.ts'
 import { Zones } from '../replication/zones.ts'
-import { ZONE_HOLD_MS } from '../resource-limits.ts'
 import type { PartitionShare, PartitionWeights, ReachableMembers } from './partition-policy.ts'
 import type { PartitionWeightTables } from './weight-tables.ts'
+
+/**
+ * `PARTITION_HOLD_MS` of a large cluster that misses only members of one zone. Longer: when one of
+ * three zones fails, keys that use 80 % of their rate are refused.
+ */
+const ZONE_HOLD_MS = 5_000
 
 /**
  * How much of the cluster this node reaches, for the partition policies. There are two views

@@ -1,11 +1,15 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import {
-  WEIGHT_CHANGE_PARTS_MIN,
-  WEIGHT_EQUAL_PARTS,
-  WEIGHT_FLOOR_PARTS,
-  WEIGHTED_MEMBERS_MAX,
-} from '../resource-limits.ts'
 import { memberHash } from '../ring/placement.ts'
+import { WEIGHTED_MEMBERS_MAX } from '../wire/resource-limits.ts'
+
+/**
+ * Weight of a member with an average share of the demand, and minimum weight of a member without
+ * demand.
+ */
+const WEIGHT_EQUAL_PARTS = 1_000
+const WEIGHT_FLOOR_PARTS = 200
+/** A smaller change of a weight does not justify a new weight table. */
+const WEIGHT_CHANGE_PARTS_MIN = 100
 
 /**
  * The weight of each member in a partition, in parts, by its recent demand. With N members and the

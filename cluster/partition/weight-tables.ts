@@ -2,11 +2,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isGone, type WeightReport } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import {
-  DEMAND_DECAY_INTERVALS,
-  WEIGHT_PROPOSAL_INTERVAL_MS,
-  WEIGHT_TABLES_MAX,
-} from '../resource-limits.ts'
+import { WEIGHT_TABLES_MAX } from '../wire/resource-limits.ts'
 import type { PartitionShare } from './partition-policy.ts'
 import {
   compareTables,
@@ -16,6 +12,14 @@ import {
   type WeightTable,
   weightsByDemand,
 } from './weight-table.ts'
+
+/**
+ * Minimum time between two weight proposals. Shorter: the weights follow the demand more closely,
+ * but more frames are sent.
+ */
+export const WEIGHT_PROPOSAL_INTERVAL_MS = 10_000
+/** Gossip intervals after which about two thirds of the measured demand have decayed. */
+const DEMAND_DECAY_INTERVALS = 32
 
 /** The report of one incarnation of a member. */
 interface MemberWeightReport extends WeightReport {

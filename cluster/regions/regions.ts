@@ -1,8 +1,9 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
-import { OWNERSHIP_TRANSFER_MS_MAX, REGION_WAIT_MS } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
+import { OWNERSHIP_TRANSFER_MS_MAX } from '../routing/resource-limits.ts'
+import { REGION_WAIT_MS } from './resource-limits.ts'
 
 interface RegionsOfRing {
   readonly ring: Placement

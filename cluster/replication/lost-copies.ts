@@ -1,7 +1,8 @@
 import type { NodeId } from '../../crdt/node-id.ts'
+import { COPIES_REPAIR_MS } from '../anti-entropy/resource-limits.ts'
 import type { ClusterEvent } from '../event.ts'
 import type { Membership } from '../membership/membership.ts'
-import { COPIES_REPAIR_MS, FORGET_AFTER_MS } from '../resource-limits.ts'
+import { FORGET_AFTER_MS } from '../timing.ts'
 import type { ReplicaSets } from './replica-sets.ts'
 
 /**

@@ -1,6 +1,11 @@
 import type { NodeId } from '../../crdt/node-id.ts'
-import { ZONE_SEARCH_NODES } from '../resource-limits.ts'
 import type { Placement } from '../ring/placement.ts'
+
+/**
+ * A replica in another zone is among this many first nodes of a key's preference list. More: the only
+ * node of a zone holds more keys.
+ */
+const ZONE_SEARCH_NODES = 16
 
 /** The zones that nodes have named. The nodes of one zone may be lost together. */
 export class Zones {

@@ -1,6 +1,6 @@
 import HashRing from 'hashring'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { MEMBERS_MAX } from '../resource-limits.ts'
+import { MEMBERS_MAX } from '../wire/resource-limits.ts'
 
 /**
  * Virtual nodes per member; hashring computes four points for each. With 1,024 points, a member's

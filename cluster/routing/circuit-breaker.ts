@@ -1,9 +1,13 @@
-import {
-  BREAKER_FAILURES,
-  BREAKER_PROBE_INTERVAL_MS,
-  BREAKER_RESET_MS,
-  BREAKER_WINDOW_MS,
-} from '../resource-limits.ts'
+/**
+ * A peer is skipped after this many unanswered forwards within the window, or immediately when its
+ * link is lost.
+ */
+export const BREAKER_FAILURES = 3
+export const BREAKER_WINDOW_MS = 1_000
+/** A skipped peer gets one check as a probe this often. */
+export const BREAKER_PROBE_INTERVAL_MS = 250
+/** A peer without a failure for this long is treated as healthy again. */
+export const BREAKER_RESET_MS = 2_000
 
 /**
  * Circuit breaker for forwards to one peer.

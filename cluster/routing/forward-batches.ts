@@ -7,7 +7,7 @@ import {
   FRAME_CHECKS_MAX,
   FRAME_RULE_NAMES_LENGTH_MAX,
   MESSAGE_RULES_MAX,
-} from '../resource-limits.ts'
+} from '../wire/resource-limits.ts'
 
 export type DecidedKey = KeyRef & Pick<ForwardedCheck, 'account'>
 

@@ -4,22 +4,12 @@ import type { ForwardedDecision, TraceContext } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
+import { REGION_WAIT_MS } from '../regions/resource-limits.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import {
-  BREAKER_WINDOW_MS,
-  FORWARD_ATTEMPTS_MAX,
-  FORWARD_STALE_MS,
-  FORWARDS_PENDING_MAX,
-  HOPS_MAX,
-  LATE_NODE_MS,
-  LATE_PEER_MS,
-  OWNERSHIP_TRANSFER_MS_MAX,
-  REGION_WAIT_MS,
-  UNDO_TIMEOUT_MS,
-} from '../resource-limits.ts'
+import { HOPS_MAX } from '../wire/resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
-import { CircuitBreaker } from './circuit-breaker.ts'
+import { BREAKER_WINDOW_MS, CircuitBreaker } from './circuit-breaker.ts'
 import { type DecidedKey, ForwardBatches } from './forward-batches.ts'
 import {
   type Deadline,
@@ -31,6 +21,29 @@ import {
 } from './in-flight-check.ts'
 import { InFlightTable } from './in-flight-table.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
+import {
+  FORWARD_ATTEMPTS_MAX,
+  FORWARD_STALE_MS,
+  FORWARDS_PENDING_MAX,
+  OWNERSHIP_TRANSFER_MS_MAX,
+} from './resource-limits.ts'
+
+/**
+ * For this time after a late tick, a node of a large cluster gives the owner the time of all attempts
+ * but the last. Its peers are probably as late, and further attempts would add to their work (as in
+ * Lifeguard, Dadgar et al. 2018). The last attempt is for a replica: this node may have no counts.
+ */
+const LATE_NODE_MS = 5_000
+/**
+ * The forward timeout of the undo of a refused check. No client waits for it, so it outlasts a pause
+ * of the peer, and no second node gives the same tokens back.
+ */
+const UNDO_TIMEOUT_MS = 10_000
+/**
+ * A peer that answers nothing from the time of a check until its deadline is skipped by further
+ * checks with a deadline for this time, or until it answers. Shorter: more of them wait for it.
+ */
+const LATE_PEER_MS = 250
 
 /** Ids of checks start below it. Larger ones need more bytes. */
 const FIRST_ID_MAX = 2 ** 31

@@ -1,5 +1,5 @@
-import { FORWARDS_PENDING_MAX } from '../resource-limits.ts'
 import type { InFlightCheck } from './in-flight-check.ts'
+import { FORWARDS_PENDING_MAX } from './resource-limits.ts'
 
 /** What a request waits for. */
 export type WaitReason =

@@ -1,4 +1,7 @@
-import { FORWARD_TIMEOUT_MS_MIN, FORWARD_TIMEOUT_P99_FACTOR } from '../resource-limits.ts'
+import { FORWARD_TIMEOUT_MS_MIN } from './resource-limits.ts'
+
+/** After a peer has missed the longest timeout, its timeout is this factor times its 99th percentile. */
+const FORWARD_TIMEOUT_P99_FACTOR = 3
 
 /** One bin per millisecond. */
 const BINS = 256

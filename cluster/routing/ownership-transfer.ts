@@ -8,8 +8,8 @@ import type { Outbox } from '../outbox.ts'
 import type { AllotmentHandler } from '../regions/allotment-messages.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import { FORWARD_TIMEOUT_MS_MAX } from '../resource-limits.ts'
 import type { InFlightCheck } from './in-flight-check.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from './resource-limits.ts'
 
 export interface OwnershipTransferDependencies {
   readonly membership: Membership

@@ -3,18 +3,14 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { FallbackReason } from '../event.ts'
 import { handsOverAll } from '../hand-over/peers-of-leaver.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { ForwardedDecision, ForwardMessage, ReplyMessage } from '../message.ts'
-import { isUndecided } from '../message.ts'
-import type { Outbox } from '../outbox.ts'
 import {
-  AWAITED_KEY_MS,
-  FORWARD_ATTEMPTS_MAX,
-  FORWARD_TIMEOUT_MS_MAX,
-  FORWARD_TIMEOUT_MS_MIN,
-  HOPS_MAX,
-  OWNERSHIP_TRANSFER_MS_MAX,
-  RETRY_MS_MIN,
-} from '../resource-limits.ts'
+  type ForwardedDecision,
+  type ForwardMessage,
+  isUndecided,
+  type ReplyMessage,
+} from '../message.ts'
+import type { Outbox } from '../outbox.ts'
+import { HOPS_MAX } from '../wire/resource-limits.ts'
 import type { AwaitedKeys } from './awaited-keys.ts'
 import type { Forwarder } from './forwarder.ts'
 import {
@@ -27,7 +23,21 @@ import {
 } from './in-flight-check.ts'
 import { type KeyQueues, Place, type WaitReason } from './key-queues.ts'
 import type { OwnershipTransfer } from './ownership-transfer.ts'
+import {
+  FORWARD_ATTEMPTS_MAX,
+  FORWARD_TIMEOUT_MS_MAX,
+  FORWARD_TIMEOUT_MS_MIN,
+  OWNERSHIP_TRANSFER_MS_MAX,
+} from './resource-limits.ts'
 import type { Decider, RouteSelector } from './route-selector.ts'
+
+/**
+ * If a client's check failed at one node, another one is only asked while this much time is left. With
+ * less it would take tokens, but answer too late.
+ */
+const RETRY_MS_MIN = 5
+/** How long a new owner waits for the counts of a key. The node that has asked it waits a little longer. */
+export const AWAITED_KEY_MS = 120
 
 /** The peer that decides; `self`: this node; `wait`: hold it in the queue of its key. */
 export type CheckRoute = Decider | 'wait'

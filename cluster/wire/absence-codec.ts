@@ -1,8 +1,8 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Absence } from '../membership/absence.ts'
 import { EVIDENCE_KINDS, type Evidence } from '../membership/evidence/evidence.ts'
-import { NODE_ID_BYTES_MAX } from '../resource-limits.ts'
 import type { FrameReader } from './frame-reader.ts'
+import { NODE_ID_BYTES_MAX } from './resource-limits.ts'
 
 /** A vote is sent as a number of such parts. */
 const ALL_PARTS = 2 ** 30

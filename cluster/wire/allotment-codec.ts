@@ -10,14 +10,10 @@ import {
   type TransferredAllotment,
   WHOLE_SHARE,
 } from '../regions/allotment-messages.ts'
-import {
-  ALLOTMENT_MS,
-  FRAME_ALLOTMENTS_MAX,
-  NODE_ID_BYTES_MAX,
-  RULE_LIMITS_MAX,
-} from '../resource-limits.ts'
+import { ALLOTMENT_MS } from '../regions/resource-limits.ts'
 import { encodeCounts } from './counts-codec.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
+import { FRAME_ALLOTMENTS_MAX, NODE_ID_BYTES_MAX, RULE_LIMITS_MAX } from './resource-limits.ts'
 
 /** The fields of a message after its kind. */
 export function encodeAllotmentMessage(

@@ -1,8 +1,9 @@
 import { type Account, USAGE_REQUESTS, type UsedLimit } from '../../crdt/account.ts'
 import { ACTIONS, type ForwardedCheck, type ForwardedDecision, VERDICTS } from '../message.ts'
+import { FORWARD_STALE_MS } from '../routing/resource-limits.ts'
+import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 import {
   COST_MAX,
-  FORWARD_STALE_MS,
   FRAME_CHECKS_MAX,
   FRAME_TRACES_MAX,
   HOPS_MAX,
@@ -10,8 +11,7 @@ import {
   LEASE_TOKENS_MAX,
   RULE_LIMITS_MAX,
   SLOT_WAIT_MS_MAX,
-} from '../resource-limits.ts'
-import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
+} from './resource-limits.ts'
 
 /** Encodes and decodes forwarded checks and their decisions for `message-codec.ts`. */
 

@@ -11,6 +11,8 @@ import {
 import { LEVEL_FIELDS, type LevelsBlock } from '../../crdt/levels.ts'
 import type { Actor, NodeId } from '../../crdt/node-id.ts'
 import { DIGEST_BUCKETS, EMPTY_DIGEST } from '../../crdt/slice-digest.ts'
+import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
+import { internActor } from './intern-pool.ts'
 import {
   COUNT_NUMBERS_MAX,
   FRAME_ACTORS_MAX,
@@ -19,9 +21,7 @@ import {
   NODE_ID_BYTES_MAX,
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
-} from '../resource-limits.ts'
-import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
-import { internActor } from './intern-pool.ts'
+} from './resource-limits.ts'
 
 export function encodeCounts(
   { actors, blocks }: Counts,

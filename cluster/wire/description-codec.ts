@@ -1,4 +1,5 @@
 import type { NodeDescription } from '../message.ts'
+import type { FrameReader } from './frame-reader.ts'
 import {
   CAPACITY_MAX,
   COPIES_BYTES_MAX,
@@ -9,8 +10,7 @@ import {
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
   ZONE_BYTES_MAX,
-} from '../resource-limits.ts'
-import type { FrameReader } from './frame-reader.ts'
+} from './resource-limits.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
   const { rules, gossipIntervalMs, fanout, zone, isDraining } = description

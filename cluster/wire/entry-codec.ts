@@ -12,8 +12,8 @@ import {
   ENTRY_VALUE_BYTES_MAX,
   FRAME_ENTRIES_MAX,
 } from '../entries/resource-limits.ts'
-import { NODE_ID_BYTES_MAX } from '../resource-limits.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
+import { NODE_ID_BYTES_MAX } from './resource-limits.ts'
 
 const PREFIX_LENGTH_MAX = 3
 

@@ -1,6 +1,6 @@
 import type { Actor, NodeId } from '../../crdt/node-id.ts'
 import type { MemberRecord } from '../message.ts'
-import { MEMBERS_MAX } from '../resource-limits.ts'
+import { MEMBERS_MAX } from './resource-limits.ts'
 
 /**
  * Shares equal values that many frames contain. Frames repeat the same member records and actors,

@@ -10,21 +10,6 @@ import {
   SYNC_STATES,
   type SyncState,
 } from '../message.ts'
-import {
-  ADDRESS_BYTES_MAX,
-  FRAME_BYTES_MAX,
-  FRAME_CHECKS_MAX,
-  FRAME_MEMBERS_MAX,
-  FRAME_REFUSED_KEYS_MAX,
-  MEMBER_ADDRESSES_MAX,
-  MEMBERS_MAX,
-  MESSAGE_RULES_MAX,
-  NODE_ID_BYTES_MAX,
-  NODE_NAME_BYTES_MAX,
-  OBJECTION_REASON_BYTES_MAX,
-  REFUTATION_MAX,
-  WEIGHT_TABLES_MAX,
-} from '../resource-limits.ts'
 import { decodeAbsence, encodeAbsence } from './absence-codec.ts'
 import { decodeAllotmentMessage, encodeAllotmentMessage } from './allotment-codec.ts'
 import {
@@ -54,6 +39,21 @@ import {
 } from './protocol-version.ts'
 import { decodeQueryMessage, encodeQueryMessage } from './query-codec.ts'
 import { decodeDigestFrame, decodeRepairFrame, encodeDigestOrRepair } from './repair-codec.ts'
+import {
+  ADDRESS_BYTES_MAX,
+  FRAME_BYTES_MAX,
+  FRAME_CHECKS_MAX,
+  FRAME_MEMBERS_MAX,
+  FRAME_REFUSED_KEYS_MAX,
+  MEMBER_ADDRESSES_MAX,
+  MEMBERS_MAX,
+  MESSAGE_RULES_MAX,
+  NODE_ID_BYTES_MAX,
+  NODE_NAME_BYTES_MAX,
+  OBJECTION_REASON_BYTES_MAX,
+  REFUTATION_MAX,
+  WEIGHT_TABLES_MAX,
+} from './resource-limits.ts'
 import {
   decodeWeightReport,
   decodeWeightTable,

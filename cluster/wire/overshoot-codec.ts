@@ -11,6 +11,8 @@ import {
   type OvershootSyncMessage,
   type UsedUpKey,
 } from '../overshoot/overshoot-message.ts'
+import { TIME_MS_MAX } from './check-codec.ts'
+import type { FrameReader } from './frame-reader.ts'
 import {
   FRAME_BUSY_KEYS_MAX,
   FRAME_HISTORIES_MAX,
@@ -19,9 +21,7 @@ import {
   FRAME_PAUSE_NUMBERS_MAX,
   FRAME_REPORTS_MAX,
   PEER_REPORTS_MAX,
-} from '../resource-limits.ts'
-import { TIME_MS_MAX } from './check-codec.ts'
-import type { FrameReader } from './frame-reader.ts'
+} from './resource-limits.ts'
 
 export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
   const fields: unknown[] = [

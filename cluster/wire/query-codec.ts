@@ -1,6 +1,6 @@
 import type { QueryMessage } from '../query/query-message.ts'
-import { QUERY_BODY_BYTES_MAX, QUESTION_SUBJECT_BYTES_MAX } from '../resource-limits.ts'
 import type { FrameReader } from './frame-reader.ts'
+import { QUERY_BODY_BYTES_MAX, QUESTION_SUBJECT_BYTES_MAX } from './resource-limits.ts'
 
 /** The fields of a message after its kind. */
 export function encodeQueryMessage(message: QueryMessage): unknown[] {

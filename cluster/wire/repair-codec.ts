@@ -2,7 +2,6 @@ import { type Counts, KEY_RULE_BYTES_MAX, type KeyRef, NO_COUNTS } from '../../c
 import type { NodeId } from '../../crdt/node-id.ts'
 import { FIRST_HAND_OVER_ID, type HandOverMessage } from '../hand-over/hand-over-message.ts'
 import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
-import { FRAME_DIGESTS_MAX, MESSAGE_RULES_MAX } from '../resource-limits.ts'
 import {
   decodeDigestBlock,
   decodeRequestedBuckets,
@@ -10,6 +9,7 @@ import {
   encodeDigestBlock,
 } from './counts-codec.ts'
 import type { FrameReader } from './frame-reader.ts'
+import { FRAME_DIGESTS_MAX, MESSAGE_RULES_MAX } from './resource-limits.ts'
 
 /**
  * The messages that travel in frames of the kinds `digest` and `repair`. Those of the hand-over have no

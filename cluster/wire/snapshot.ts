@@ -1,8 +1,18 @@
 import { NO_COUNTS, type RequestedBuckets } from '../../crdt/counts.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
-import { FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX, STEP_ROWS_MAX } from '../resource-limits.ts'
+import { STEP_ROWS_MAX } from '../work-budget.ts'
 import { decodeMessage, encodeMessage } from './message-codec.ts'
 import { SNAPSHOT_PROTOCOL_VERSION } from './protocol-version.ts'
+import { FRAME_BYTES_MAX } from './resource-limits.ts'
+
+/**
+ * How often a snapshot of slow limits starts. Their buckets take 27 s or more to refill, so at most
+ * 3/8 of a burst drains between two snapshots. Shorter: less is lost when all nodes crash at once,
+ * but more is written.
+ */
+export const SNAPSHOT_INTERVAL_MS = 10_000
+/** Maximum size of a snapshot. A snapshot of a million keys has tens of millions of bytes. */
+export const SNAPSHOT_BYTES_MAX = 2 ** 31
 
 /**
  * A snapshot of a node's slow limits as the bytes of a file: a repair message that the node stores

@@ -1,8 +1,8 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { WeightReport } from '../message.ts'
 import { isValidWeightTable, type WeightTable } from '../partition/weight-table.ts'
-import { NODE_ID_BYTES_MAX, WEIGHT_TABLES_MAX, WEIGHTED_MEMBERS_MAX } from '../resource-limits.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
+import { NODE_ID_BYTES_MAX, WEIGHT_TABLES_MAX, WEIGHTED_MEMBERS_MAX } from './resource-limits.ts'
 
 /** Encodes and decodes weights by demand for `message-codec.ts`. */
 

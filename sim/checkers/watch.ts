@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { Experiment } from '../engine/experiment.ts'
 import type { Observer } from '../engine/observer.ts'
 import type { Simulation } from '../engine/simulation.ts'

@@ -1,5 +1,6 @@
-import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { ANTI_ENTROPY_INTERVAL_MS } from '../../cluster/anti-entropy/resource-limits.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { createRuleHasher } from '../../src/core/limiter/key-hash.ts'
 import type { OnPartition, Rule } from '../../src/core/limiter/policy.ts'

@@ -1,5 +1,5 @@
 import type { NodeDescription } from '../../cluster/message.ts'
-import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { FANOUT, GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import { isDivisible } from '../../src/core/limiter/leasing.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import type { Network } from './network/network.ts'

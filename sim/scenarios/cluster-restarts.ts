@@ -1,4 +1,4 @@
-import { SNAPSHOT_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { SNAPSHOT_INTERVAL_MS } from '../../cluster/wire/snapshot.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import type { DiskFault } from '../engine/host/disk.ts'
 import { randomStream } from '../engine/seeded-values.ts'

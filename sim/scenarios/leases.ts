@@ -1,4 +1,4 @@
-import { LEASE_MS } from '../../cluster/resource-limits.ts'
+import { LEASE_MS } from '../../cluster/wire/resource-limits.ts'
 import type { Algorithm } from '../../src/core/limiter/policy.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import {

@@ -1,4 +1,5 @@
-import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../cluster/regions/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, OnPartition, Rule } from '../../src/core/limiter/policy.ts'
 import { splitOvershoot } from '../checkers/model/documented-bounds.ts'

@@ -3,7 +3,7 @@ import {
   HEARTBEAT_TIMEOUT_INTERVALS,
   PARTITION_HOLD_MS,
   SUSPECT_MISSED_HEARTBEATS,
-} from '../../cluster/resource-limits.ts'
+} from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { OnPartition } from '../../src/core/limiter/policy.ts'
 import { nodesOf, POLICIES } from '../engine/experiment.ts'

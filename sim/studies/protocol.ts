@@ -1,10 +1,6 @@
 import { heartbeatFanout } from '../../cluster/gossip/heartbeat-targets.ts'
-import {
-  FANOUT,
-  GOSSIP_INTERVAL_MS,
-  SMALL_CLUSTER_MEMBERS_MAX,
-} from '../../cluster/resource-limits.ts'
-import { heartbeatTimeoutMs } from '../../cluster/timing.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../cluster/membership/cluster-mode.ts'
+import { FANOUT, GOSSIP_INTERVAL_MS, heartbeatTimeoutMs } from '../../cluster/timing.ts'
 
 // What the size of a cluster means for the formulas and sentences of studies.
 

@@ -1,5 +1,6 @@
+import { ANTI_ENTROPY_INTERVAL_MS } from '../../cluster/anti-entropy/resource-limits.ts'
 import type { Random } from '../../cluster/random.ts'
-import { ANTI_ENTROPY_INTERVAL_MS, GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/leasing.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'

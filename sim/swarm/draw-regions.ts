@@ -1,5 +1,5 @@
 import type { Random } from '../../cluster/random.ts'
-import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/leasing.ts'

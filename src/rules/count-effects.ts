@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import { readableBy } from '../core/limiter/adjustments/permits.ts'
 import { createLimit, type Limit } from '../core/limiter/limit.ts'
 import { forgetTooSoon } from '../core/limiter/tables/key-limits.ts'

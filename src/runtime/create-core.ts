@@ -1,12 +1,8 @@
 import { randomInt } from 'node:crypto'
 import type { Libp2pTransport } from '../../cluster/libp2p/transport.ts'
 import { seededRandom } from '../../cluster/random.ts'
-import {
-  FANOUT,
-  FORGET_AFTER_MS,
-  FORWARD_TIMEOUT_MS_MAX,
-  GOSSIP_INTERVAL_MS,
-} from '../../cluster/resource-limits.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
+import { FANOUT, FORGET_AFTER_MS, GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/node-id.ts'
 import { assertAddressLength } from '../base/options/assert-node-options.ts'

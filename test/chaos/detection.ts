@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { Incident, Incidents } from './incidents.ts'
 import type { MemberLine } from './log-lines.ts'
 

@@ -1,17 +1,16 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { JOIN_TIMEOUT_MS } from '../../cluster/membership/join-barrier.ts'
 import { seededRandom } from '../../cluster/random.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
+import { BUSY_INPUTS, TickSchedule } from '../../cluster/tick-schedule.ts'
 import {
-  BUSY_INPUTS,
-  FORWARD_TIMEOUT_MS_MAX,
   IDLE_TICK_MS,
-  JOIN_TIMEOUT_MS,
-  MEMBERS_MAX,
   REST_AFTER_MS,
   REST_TICK_MS,
   RESYNC_AFTER_STALL_MS,
   TICK_MS,
-} from '../../cluster/resource-limits.ts'
-import { TickSchedule } from '../../cluster/tick-schedule.ts'
+} from '../../cluster/timing.ts'
+import { MEMBERS_MAX } from '../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { memberRecord, n1, n2, n3, nodeOptions } from '../support/core/nodes.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { RESYNC_AFTER_STALL_MS } from '../../cluster/resource-limits.ts'
 import * as timing from '../../cluster/timing.ts'
+import { RESYNC_AFTER_STALL_MS } from '../../cluster/timing.ts'
 
 test.each([50, 500, 2_000, 10_000])(
   'the times keep their order with an interval of %i ms',

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
+import { TICK_MS } from '../../cluster/timing.ts'
 import {
   STEP_MS,
   STEP_PAUSE_MS_MAX,
   STEP_ROWS_MAX,
   STEP_ROWS_MIN,
-  TICK_MS,
-} from '../../cluster/resource-limits.ts'
-import { WorkBudget } from '../../cluster/work-budget.ts'
+  WorkBudget,
+} from '../../cluster/work-budget.ts'
 
 const RUN_MS = 10_000
 

@@ -42,6 +42,7 @@ export type {
 } from '../../cluster/message.ts'
 export { ACTIONS, MEMBER_STATES, SYNC_STATES, VERDICTS } from '../../cluster/message.ts'
 export type { AllotmentReport, AllotmentUpdate } from '../../cluster/regions/allotment-messages.ts'
+export { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 export {
   ADDRESS_BYTES_MAX,
   COST_MAX,
@@ -63,11 +64,10 @@ export {
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
-  SNAPSHOT_BYTES_MAX,
   WEIGHT_TABLES_MAX,
   WEIGHTED_MEMBERS_MAX,
-} from '../../cluster/resource-limits.ts'
-export { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
+} from '../../cluster/wire/resource-limits.ts'
+export { SNAPSHOT_BYTES_MAX } from '../../cluster/wire/snapshot.ts'
 export type { Counts, DigestBlock } from '../../crdt/counts.ts'
 export type { NodeId } from '../../crdt/node-id.ts'
 export { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { PARTITION_HOLD_MS } from '../../cluster/resource-limits.ts'
+import { PARTITION_HOLD_MS } from '../../cluster/timing.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'

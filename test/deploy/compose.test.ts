@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { GOSSIP_INTERVAL_MS } from '../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'

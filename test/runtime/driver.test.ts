@@ -3,13 +3,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { pushedCounts } from '../../cluster/anti-entropy/push.ts'
 import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
-import {
-  BUSY_INPUTS,
-  DECISION_INPUTS,
-  IDLE_TICK_MS,
-  REST_AFTER_MS,
-  REST_TICK_MS,
-} from '../../cluster/resource-limits.ts'
+import { BUSY_INPUTS, DECISION_INPUTS } from '../../cluster/tick-schedule.ts'
+import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS } from '../../cluster/timing.ts'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'

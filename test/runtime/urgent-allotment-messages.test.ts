@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../cluster/regions/resource-limits.ts'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // A check that its node answers at once can leave a message for another region. A node with few

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
-import { COUNT_NUMBERS_MAX } from '../../cluster/resource-limits.ts'
+import { COUNT_NUMBERS_MAX } from '../../cluster/wire/resource-limits.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'
 import type { Limit } from '../../src/core/limiter/limit.ts'
 import { createNode } from '../../src/index.ts'

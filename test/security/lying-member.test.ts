@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
-import { REFUTATION_MAX } from '../../cluster/resource-limits.ts'
+import { REFUTATION_MAX } from '../../cluster/wire/resource-limits.ts'
 import type { Counts } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'

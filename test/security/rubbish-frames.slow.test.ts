@@ -11,7 +11,7 @@ import {
 import { PeerBlocklist } from '../../cluster/libp2p/security/peer-blocklist.ts'
 import type { Libp2pTransport } from '../../cluster/libp2p/transport.ts'
 import { seededRandom } from '../../cluster/random.ts'
-import { FRAME_BYTES_MAX } from '../../cluster/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { Node } from '../../src/core/node/node.ts'
 import { parseRulesValue } from '../../src/rules/loading/load.ts'

@@ -1,6 +1,6 @@
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { MEMBERS_MAX } from '../../resource-limits.ts'
+import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import { REFUSED_AGAIN_MS, REFUSED_LINK_MS } from '../resource-limits.ts'
 
 /** The progress event of a dial whose other end has sent something. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { MEMBERS_MAX } from '../../resource-limits.ts'
 import type { SeedListing } from '../../transport.ts'
+import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import type { OnFault } from '../fault.ts'
 import { SEEDS_MAX } from '../resource-limits.ts'
 import type { DialKind, Dialler, DialOutcome } from './dialler.ts'

@@ -3,7 +3,7 @@ import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import type { PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
 import { GOSSIP_RPC_BYTES_MAX } from '../resource-limits.ts'
 
 /** Gossipsub 1.2, at a node that also reads its messages on links. */

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
 import { Keepalive, type KeepaliveMode } from './keepalive.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
-import { FRAME_BYTES_MAX } from '../../resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
 import { Keepalive } from './keepalive.ts'

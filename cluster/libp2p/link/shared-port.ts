@@ -1,6 +1,6 @@
 import { Server, type Socket } from 'node:net'
 import type { Listener, Transport } from '@libp2p/interface'
-import { MEMBERS_MAX } from '../../resource-limits.ts'
+import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import { INBOUND_UPGRADE_TIMEOUT_MS } from '../resource-limits.ts'
 
 export const TOKEN_BYTES = 16

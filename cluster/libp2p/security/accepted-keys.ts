@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { MEMBERS_MAX } from '../../resource-limits.ts'
+import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import { assertPreSharedKey } from './pre-shared-key.ts'
 
 /** Above this, the oldest entry is dropped. That peer then counts as one without a key. */

@@ -1,6 +1,12 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { CLOSED_LINK_DOUBT_MS, PARTITION_HOLD_MS } from '../../resource-limits.ts'
+import { PARTITION_HOLD_MS } from '../../timing.ts'
 import type { Membership } from '../membership.ts'
+
+/**
+ * A link that a member has closed does not confirm its death if it was heard this long afterwards.
+ * Stalls of this node make a contact seem later.
+ */
+const CLOSED_LINK_DOUBT_MS = 3_000
 
 /**
  * Finds pods that were killed. Their system closes their links, and then their address disappears, so

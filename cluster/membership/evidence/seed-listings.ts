@@ -1,7 +1,11 @@
 import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
-import { DNS_STALE_MS, UNLISTED_ANSWERS } from '../../resource-limits.ts'
 import type { SeedListing } from '../../transport.ts'
 import type { Membership } from '../membership.ts'
+
+/** A cached DNS answer may be this old. It is the default of CoreDNS on Kubernetes. */
+const DNS_STALE_MS = 30_000
+/** A silent member has ended if this many DNS answers in a row lack its address. */
+const UNLISTED_ANSWERS = 3
 
 interface Name {
   /** The members that it has listed, and how many answers in a row have shown that each is gone. */

@@ -1,7 +1,4 @@
-import {
-  SUSPECT_MISSED_HEARTBEATS,
-  SUSPICION_TIMEOUT_MS,
-} from '../../../cluster/resource-limits.ts'
+import { SUSPECT_MISSED_HEARTBEATS, SUSPICION_TIMEOUT_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { OBSERVER_INTERVAL_MS } from '../../engine/observer.ts'
 import type { FaultTimeline } from '../model/fault-timeline.ts'

@@ -1,5 +1,5 @@
 import type { ForwardedCheck } from '../../../cluster/message.ts'
-import { HOPS_MAX } from '../../../cluster/resource-limits.ts'
+import { HOPS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { ruleOfLimitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { InFlightChecks } from '../model/in-flight-checks.ts'

@@ -1,4 +1,7 @@
-import { LOCAL_SYNC_INTERVAL_MS, LOCAL_SYNC_VALID_MS } from '../../../cluster/resource-limits.ts'
+import {
+  LOCAL_SYNC_INTERVAL_MS,
+  LOCAL_SYNC_VALID_MS,
+} from '../../../cluster/local-mode/local-mode-sync.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { localQuota } from '../model/documented-bounds.ts'
 import { countsOfActor, type HeldCounts, type HeldKey } from '../model/key-sample.ts'

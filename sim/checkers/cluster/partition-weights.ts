@@ -1,5 +1,5 @@
 import type { PartitionWeights } from '../../../cluster/partition/partition-policy.ts'
-import { GOSSIP_JITTER, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_JITTER, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 

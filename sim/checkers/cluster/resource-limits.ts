@@ -1,8 +1,5 @@
-import {
-  FORWARDS_PENDING_MAX,
-  MEMBERS_MAX,
-  WEIGHT_TABLES_MAX,
-} from '../../../cluster/resource-limits.ts'
+import { FORWARDS_PENDING_MAX } from '../../../cluster/routing/resource-limits.ts'
+import { MEMBERS_MAX, WEIGHT_TABLES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/issued-leases.ts'
 import type { Node } from '../../../src/core/node/node.ts'

@@ -1,16 +1,15 @@
+import { ANTI_ENTROPY_INTERVAL_MS } from '../../../cluster/anti-entropy/resource-limits.ts'
+import { EARLY_FLUSH_MS } from '../../../cluster/gossip/gossip-schedule.ts'
 import type { MemberRecord, Message } from '../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../cluster/outbox.ts'
+import { FORWARD_ATTEMPTS_MAX } from '../../../cluster/routing/resource-limits.ts'
+import { GOSSIP_JITTER, TICK_MS } from '../../../cluster/timing.ts'
 import {
-  ANTI_ENTROPY_INTERVAL_MS,
   COUNT_NUMBERS_MAX,
-  EARLY_FLUSH_MS,
-  FORWARD_ATTEMPTS_MAX,
   FRAME_BYTES_MAX,
   FRAME_DIGESTS_MAX,
   FRAME_MEMBERS_MAX,
-  GOSSIP_JITTER,
-  TICK_MS,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import type { Counts } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { getOrCreate } from '../../engine/maps.ts'

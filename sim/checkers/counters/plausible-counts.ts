@@ -1,4 +1,4 @@
-import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'

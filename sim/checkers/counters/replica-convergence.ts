@@ -1,4 +1,4 @@
-import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import { RECOVERY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { areLiveCountsEqual, hasConverged } from '../../engine/replica-convergence.ts'

@@ -1,10 +1,10 @@
+import { REGION_WAIT_MS } from '../../../cluster/regions/resource-limits.ts'
 import {
   FORWARD_ATTEMPTS_MAX,
   FORWARD_TIMEOUT_MS_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
-  REGION_WAIT_MS,
-  TICK_MS,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/routing/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { ClientRequest } from '../../engine/observer.ts'
 import { START_MS } from '../../engine/simulation.ts'
 import type { Oracle } from '../oracle.ts'

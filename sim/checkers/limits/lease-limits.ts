@@ -1,4 +1,4 @@
-import { LEASE_MS } from '../../../cluster/resource-limits.ts'
+import { LEASE_MS } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'

@@ -1,5 +1,5 @@
 import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { type Experiment, READY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'

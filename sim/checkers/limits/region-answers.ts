@@ -1,4 +1,4 @@
-import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../cluster/regions/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'

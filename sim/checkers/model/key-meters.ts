@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import type { Admission } from '../../engine/admission-ledger.ts'
 import { countRetentionMs, refillMs, sliceMsOf, sliceStartMs } from './count-retention.ts'

@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { rememberedMs } from '../../../src/core/limiter/changes/source-limit.ts'

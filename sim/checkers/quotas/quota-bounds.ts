@@ -1,4 +1,4 @@
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { ratePerMs } from '../../engine/envoys/envoy-filter.ts'
 import { type Experiment, waitMsMaxOf } from '../../engine/experiment.ts'

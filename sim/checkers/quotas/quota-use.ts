@@ -1,4 +1,4 @@
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 import { type QuotaKey, watchWholeKeys } from './quota-key.ts'
 

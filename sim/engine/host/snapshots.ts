@@ -1,7 +1,8 @@
-import { CLOCK_AHEAD_MS_MAX, SNAPSHOT_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import {
   FINGERPRINT_BYTES,
   mergeSnapshotFrame,
+  SNAPSHOT_INTERVAL_MS,
   SnapshotReader,
   type SnapshotRefusalReason,
   SnapshotWriter,

@@ -1,5 +1,5 @@
+import { CONNECTED_NODES_MAX } from '../../../cluster/membership/cluster-mode.ts'
 import type { Random } from '../../../cluster/random.ts'
-import { CONNECTED_NODES_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport, TransportListener } from '../../../cluster/transport.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'

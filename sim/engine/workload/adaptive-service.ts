@@ -1,5 +1,5 @@
 import type { Random } from '../../../cluster/random.ts'
-import { TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { AdaptTargets } from '../../../src/control/adaptive/controller/factor.ts'
 import type { RequestGroup } from '../../../src/control/adaptive/controller/load-totals.ts'

@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { formatMs, formatNumber, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'

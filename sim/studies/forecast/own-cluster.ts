@@ -1,4 +1,4 @@
-import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { formatNumber, formatPercent } from '../../charts/format-number.ts'
 import type { Delay } from '../../engine/network/network-path.ts'

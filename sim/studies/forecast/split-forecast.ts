@@ -1,4 +1,4 @@
-import { FORGET_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import { FORGET_AFTER_MS } from '../../../cluster/timing.ts'
 import type { OnPartition } from '../../../src/core/limiter/policy.ts'
 import { barChart } from '../../charts/bar-chart.ts'
 import { formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'

@@ -1,5 +1,5 @@
 import { type PartitionLimit, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
-import { PARTITION_HOLD_MS } from '../../../cluster/resource-limits.ts'
+import { PARTITION_HOLD_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'

@@ -1,8 +1,5 @@
-import {
-  GOSSIP_INTERVAL_MS,
-  REPLICATION_FACTOR,
-  REPLICATION_SIZES,
-} from '../../../cluster/resource-limits.ts'
+import { REPLICATION_FACTOR, REPLICATION_SIZES } from '../../../cluster/membership/cluster-mode.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { formatMs, formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart, type Series } from '../../charts/line-chart.ts'
 import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'

@@ -1,8 +1,5 @@
-import {
-  EARLY_FLUSH_BURST_SHARE,
-  EARLY_FLUSH_MS,
-  GOSSIP_INTERVAL_MS,
-} from '../../../cluster/resource-limits.ts'
+import { EARLY_FLUSH_BURST_SHARE, EARLY_FLUSH_MS } from '../../../cluster/gossip/gossip-schedule.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { formatMs, formatPercent } from '../../charts/format-number.ts'
 import type { Finding } from '../../charts/report.ts'
 import { isLarge, passMs, peersPerRound } from '../protocol.ts'

@@ -1,4 +1,5 @@
-import { GOSSIP_INTERVAL_MS, SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/membership/cluster-mode.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { formatMs, formatNumber, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
 import { type Cell, type Figure, type Table, tableOf } from '../../charts/report.ts'

@@ -1,14 +1,16 @@
-import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
+import {
+  type CopiesWanted,
+  REPLICATION_FACTOR_MAX,
+  REPLICATION_FACTOR_MIN,
+} from '../../../cluster/membership/cluster-mode.ts'
 import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import {
   ADDRESS_BYTES_MAX,
   CAPACITY_MAX,
   NODE_NAME_BYTES_MAX,
   REGION_BYTES_MAX,
-  REPLICATION_FACTOR_MAX,
-  REPLICATION_FACTOR_MIN,
   ZONE_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 
 export const KEYS_MAX = 1_000_000

@@ -6,22 +6,28 @@ import {
   parsePeerListenAddress,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
-import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
 import {
-  CAPACITY_MAX,
-  FANOUT,
-  FORGET_AFTER_MS,
-  FORWARD_TIMEOUT_MS_MAX,
-  FORWARD_TIMEOUT_MS_MIN,
-  GOSSIP_INTERVAL_MS,
-  GOSSIP_INTERVAL_MS_MAX,
-  NODE_NAME_BYTES_MAX,
-  REGION_BYTES_MAX,
   REPLICATION_FACTOR_MAX,
   REPLICATION_FACTOR_MIN,
+} from '../../../cluster/membership/cluster-mode.ts'
+import { EVIDENCE_KINDS } from '../../../cluster/membership/evidence/evidence.ts'
+import {
+  FORWARD_TIMEOUT_MS_MAX,
+  FORWARD_TIMEOUT_MS_MIN,
+} from '../../../cluster/routing/resource-limits.ts'
+import {
+  FANOUT,
+  FORGET_AFTER_MS,
+  GOSSIP_INTERVAL_MS,
+  GOSSIP_INTERVAL_MS_MAX,
+} from '../../../cluster/timing.ts'
+import {
+  CAPACITY_MAX,
+  NODE_NAME_BYTES_MAX,
+  REGION_BYTES_MAX,
   RULE_NAME_BYTES_MAX,
   ZONE_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
 import { NONE } from '../../base/options/option-text.ts'
 import { KEY_FORMS } from '../../compose/node-options.ts'
@@ -75,7 +81,7 @@ const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'
 export const WORKERS_MAX = 16
 
 /**
- * All options of a node. Everything else is a constant in `cluster/resource-limits.ts`. The usage text, the
+ * All options of a node. Everything else is a constant beside the code that it tunes. The usage text, the
  * type of the options and the table in `docs/reference/options.md` follow from this. That page also
  * explains the effects of each value.
  */

@@ -6,7 +6,7 @@ import {
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { parseSeedAddress } from '../../../cluster/libp2p/discovery/seed-address.ts'
 import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
-import { NODE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { NODE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { PrintableError } from '../../base/documents/diagnostic.ts'
 import { flagName } from '../../base/options/option-text.ts'
 import { parseListenAddress } from '../../protocols/server/listen-address.ts'

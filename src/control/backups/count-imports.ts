@@ -1,4 +1,4 @@
-import { COUNT_NUMBERS_MAX, FRAME_ACTORS_MAX } from '../../../cluster/resource-limits.ts'
+import { COUNT_NUMBERS_MAX, FRAME_ACTORS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { Counts, MergeResult } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type KeyCounts, KeyCountsPacker } from '../../core/limiter/restore/key-counts.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { RunTimeLimits } from '../../rules/book/run-time-limits.ts'

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
-import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 
 /**
  * The log of entries as bytes: a line with the version and the name of the secret with which the ids

@@ -1,12 +1,6 @@
+import { COMPARISON_INTERVAL_MS } from '../../../cluster/anti-entropy/resource-limits.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import {
-  COMPACTION_AFTER_MS,
-  COMPACTION_NODES_MIN,
-  COMPACTION_ROWS_PER_TICK,
-  COMPARISON_INTERVAL_MS,
-  MEMBERS_MAX,
-  URGENT_COMPACTION_AFTER_MS,
-} from '../../../cluster/resource-limits.ts'
+import { MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { type NodeId, startOfIncarnation } from '../../../crdt/node-id.ts'
 import type { Scope, StartRange } from '../../../crdt/summary.ts'
 import type { Limiter } from '../limiter/limiter.ts'
@@ -15,6 +9,17 @@ import { compactKey } from '../limiter/store/compaction.ts'
 import type { KeyStore } from '../limiter/store/key-store.ts'
 import { type ScanCursor, visitKeys } from '../limiter/sync/repair-scan.ts'
 import { PERSISTED_RETENTION_MS_MIN, retentionMs } from '../limiter/tables/persisted-rules.ts'
+
+/**
+ * The counts of former nodes become summaries when the ring has not changed for this time. Shorter: nodes
+ * write them anew after each step of a deployment.
+ */
+export const COMPACTION_AFTER_MS = 120_000
+/** The same if a table is running out of room. Shorter: a replica may not have all counts yet. */
+export const URGENT_COMPACTION_AFTER_MS = 10_000
+/** A cluster writes its first summaries when it has counts of this many former nodes. */
+const COMPACTION_NODES_MIN = 32
+const COMPACTION_ROWS_PER_TICK = 1_024
 
 /** One pass through all tables of slow limits. */
 interface Pass {

@@ -1,11 +1,12 @@
 import type { Lease } from '../../../cluster/message.ts'
-import {
-  LEASE_CHECKS_MIN,
-  LEASE_MS,
-  LEASE_RENEWAL_SHARE,
-  LEASE_REQUEST_INTERVAL_MS,
-  LEASE_TOKENS_MAX,
-} from '../../../cluster/resource-limits.ts'
+import { LEASE_MS, LEASE_TOKENS_MAX } from '../../../cluster/wire/resource-limits.ts'
+
+/** A node requests a lease of a key that has this many checks within `LEASE_MS`. */
+const LEASE_CHECKS_MIN = 5
+/** A node requests more tokens in advance when it holds less than this share of its demand ... */
+const LEASE_RENEWAL_SHARE = 0.25
+/** ... but not sooner than this after its last request. */
+export const LEASE_REQUEST_INTERVAL_MS = 10
 
 export interface SpendResult {
   /** Tokens that are left in the leases, and `atOwner` of the last one. */

@@ -1,12 +1,9 @@
 import type { Lease } from '../../../cluster/message.ts'
 import { type PartitionLimit, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import {
-  LEASE_MS,
-  LEASE_TOKENS_MIN,
-  OWNERSHIP_TRANSFER_MS_MAX,
-} from '../../../cluster/resource-limits.ts'
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import { OWNERSHIP_TRANSFER_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
+import { LEASE_MS } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { partitionClosedDecision } from '../limiter/admission.ts'
 import type { CheckRequest, CounterAdjustment } from '../limiter/check.ts'
@@ -19,6 +16,9 @@ import { endSlots } from '../limiter/modifiers/slots.ts'
 import { DEFAULT_ON_PARTITION } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { fairLimit } from './fair/fair-share.ts'
+
+/** Minimum size of a lease. Fewer tokens save too few forwards. */
+const LEASE_TOKENS_MIN = 5
 
 /** The part of a rule's limits that this node may admit for a key. */
 export interface LimitShare {

@@ -1,4 +1,6 @@
 import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
+import { EARLY_FLUSH_BURST_SHARE } from '../../../cluster/gossip/gossip-schedule.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import type { Action, ForwardedDecision, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
 import { isStrict } from '../../../cluster/partition/partition-policy.ts'
@@ -6,20 +8,18 @@ import type { Random } from '../../../cluster/random.ts'
 import { Replica } from '../../../cluster/replica.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
 import {
-  CLOCK_AHEAD_MS_MAX,
-  COUNT_NUMBERS_MAX,
-  EARLY_FLUSH_BURST_SHARE,
-  FRAME_ACTORS_MAX,
-  LEVEL_NUMBERS_MAX,
-  MESSAGE_RULES_MAX,
-} from '../../../cluster/resource-limits.ts'
-import {
   type Deadline,
   type InFlightCheck,
   NO_TRIED_NODES,
 } from '../../../cluster/routing/in-flight-check.ts'
 import { movedDecision } from '../../../cluster/routing/request-router.ts'
 import type { LinkChange } from '../../../cluster/transport.ts'
+import {
+  COUNT_NUMBERS_MAX,
+  FRAME_ACTORS_MAX,
+  LEVEL_NUMBERS_MAX,
+  MESSAGE_RULES_MAX,
+} from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type {
   Answer,

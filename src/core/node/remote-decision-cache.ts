@@ -1,6 +1,5 @@
 import type { Action, Lease } from '../../../cluster/message.ts'
 import type { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
-import { LEASE_CACHE_SLOTS, REFUSAL_CACHE_SLOTS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { DecidedBy } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
@@ -12,6 +11,14 @@ import { isOnlyAllotted } from './allotments/held-allotment.ts'
 import { HeardRefusals } from './fair/heard-refusals.ts'
 import { LeaseCache } from './lease-cache.ts'
 import type { ModifierSource } from './modifier-source.ts'
+
+/**
+ * Refusals that a node caches. An entry is valid until the check could be allowed, but never longer
+ * than one gossip interval.
+ */
+const REFUSAL_CACHE_SLOTS = 16_384
+/** Keys for which a node measures demand and holds leases. */
+const LEASE_CACHE_SLOTS = 4_096
 
 /** A check of a key that another node decides. */
 export interface RemoteCheck {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 
 /**
  * A counter is a name with limits, which the core counts for each key. The core calls it a `Rule`,

@@ -1,4 +1,4 @@
-import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
 import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'

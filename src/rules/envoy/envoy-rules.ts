@@ -1,4 +1,4 @@
-import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { Mistake } from '../../base/documents/diagnostic.ts'
 import { RuleBook } from '../book/rule-book.ts'
 import type { RulesDefinition } from '../definition.ts'

@@ -1,5 +1,5 @@
 import { Document, isCollection, isMap, visit } from 'yaml'
-import { RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { RulesShape } from '../validation/schema.ts'
 import { type DescriptorLevel, listDescriptorLimits } from './descriptor-tree.ts'
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { RULE_NAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { OVERRIDE_HASH_LENGTH } from '../book/counter-name.ts'
 
 /** Nodes send the name with a separator and a hash. */

@@ -1,5 +1,5 @@
 import { type TProperties, type TSchema, Type } from 'typebox'
-import { COST_MAX, RULE_LIMITS_MAX } from '../../../cluster/resource-limits.ts'
+import { COST_MAX, RULE_LIMITS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { Rate } from '../../core/limiter/policy.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
 import { RATE_NUMBER_MAX, RATE_PATTERN } from '../values/rate.ts'

@@ -1,4 +1,4 @@
-import { RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import {
   errorAt,
   type Mistake,

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox'
-import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { DEFAULT_ON_PARTITION } from '../../core/limiter/policy.ts'
 import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'

@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import { createLimit } from '../../core/limiter/limit.ts'

@@ -1,4 +1,4 @@
-import { COUNTERS_MAX, RULES_MAX } from '../../../cluster/resource-limits.ts'
+import { COUNTERS_MAX, RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { withInternalRules } from '../../core/limiter/adjustments/settlement.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import type { Rule } from '../../core/limiter/policy.ts'

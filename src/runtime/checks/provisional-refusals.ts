@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { REGION_WAIT_MS } from '../../../cluster/resource-limits.ts'
+import { REGION_WAIT_MS } from '../../../cluster/regions/resource-limits.ts'
 import type { Answer, BackendCheck } from '../../core/limiter/check.ts'
 import { UNSURE_RETRY_MS } from '../../core/limiter/modifiers/slots.ts'
 import { ALLOTTED_RETRY_MS, isOnlyAllotted } from '../../core/node/allotments/held-allotment.ts'

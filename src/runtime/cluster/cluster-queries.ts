@@ -4,9 +4,9 @@ import type {
   ReportMessage,
 } from '../../../cluster/query/query-message.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport } from '../../../cluster/transport.ts'
 import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 /** Questions that wait for reports. Further ones are answered by this node alone. */

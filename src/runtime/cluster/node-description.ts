@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { NodeDescription } from '../../../cluster/message.ts'
-import { FORGET_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import { ringPointsOf } from '../../../cluster/ring/ring-points.ts'
+import { FORGET_AFTER_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { currentRelease } from '../../base/release.ts'

@@ -1,4 +1,4 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 
 type Test = (value: unknown) => boolean
 

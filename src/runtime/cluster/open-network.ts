@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
-import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { ReservationIds } from '../checks/reservation-ids.ts'
 import type { ClusterQueries } from './cluster-queries.ts'

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as delay, setImmediate as yieldTurn } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { CLOCK_AHEAD_MS_MAX, SNAPSHOT_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import {
   mergeSnapshotFrame,
+  SNAPSHOT_INTERVAL_MS,
   SnapshotReader,
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { START_AHEAD_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { START_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import type { Node } from '../../core/node/node.ts'
 import type { Clock } from './clock.ts'

@@ -1,8 +1,8 @@
 import {
   HAND_OVER_SETTLE_MS,
   HAND_OVERS_AT_ONCE_MAX,
-  STALL_MS,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/hand-over/hand-over-sender.ts'
+import { STALL_MS } from '../../../cluster/timing.ts'
 import type { BackgroundWork } from './background-work.ts'
 
 /** The three limits of a pause. Longer: a node that is killed early has handed over fewer counts. */

@@ -1,4 +1,4 @@
-import { IDLE_TICK_MS, LARGE_REST_TICK_MS_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS, LARGE_REST_TICK_MS_MAX, TICK_MS } from '../../../cluster/timing.ts'
 import { BackgroundWork } from './background-work.ts'
 
 const BUSY_MS = 2

@@ -1,4 +1,4 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { describe, isLasting, subjectOf, type TimelineEvent } from './timeline-event.ts'
 
 /** An event as operators see it. */

@@ -1,17 +1,17 @@
 import { describe, expect, it, test } from 'vitest'
 import { AntiEntropy } from '../../../cluster/anti-entropy/anti-entropy.ts'
+import {
+  ANTI_ENTROPY_INTERVAL_MS,
+  REPAIR_JOBS_MAX,
+} from '../../../cluster/anti-entropy/resource-limits.ts'
 import { ClusterMode, type CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
-import {
-  ANTI_ENTROPY_INTERVAL_MS,
-  FRAME_DIGESTS_MAX,
-  REPAIR_JOBS_MAX,
-} from '../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { FRAME_DIGESTS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { WorkBudget } from '../../../cluster/work-budget.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'

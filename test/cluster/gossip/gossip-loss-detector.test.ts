@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
-import { GossipLossDetector } from '../../../cluster/gossip/gossip-loss-detector.ts'
-import { GOSSIP_LOSS_TIMEOUT_MS } from '../../../cluster/resource-limits.ts'
+import {
+  GOSSIP_LOSS_TIMEOUT_MS,
+  GossipLossDetector,
+} from '../../../cluster/gossip/gossip-loss-detector.ts'
 
 const START_MS = 1_000_000
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Message, UNSOLICITED_ROUND } from '../../../cluster/message.ts'
-import { TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../support/core/policies.ts'

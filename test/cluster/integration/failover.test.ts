@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { GOSSIP_INTERVAL_MS, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'
 import { settledCluster, VirtualCluster } from '../../support/core/virtual-cluster.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
+import { COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
 
 /** A new key has one row. */

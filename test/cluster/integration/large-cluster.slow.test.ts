@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
-import { FORWARD_TIMEOUT_MS_MAX, HAND_OVER_TURNS_MS_MAX } from '../../../cluster/resource-limits.ts'
+import { HAND_OVER_TURNS_MS_MAX } from '../../../cluster/hand-over/hand-over-sender.ts'
+import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
 import { turnMsMax } from '../../../cluster/timing.ts'
 import type { Transport } from '../../../cluster/transport.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'

@@ -1,7 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { NEAR_KEYS_MAX } from '../../../cluster/resource-limits.ts'
 import { WorkBudget } from '../../../cluster/work-budget.ts'
-import { NearKeys } from '../../../src/core/node/overshoot/near-keys.ts'
+import { NEAR_KEYS_MAX, NearKeys } from '../../../src/core/node/overshoot/near-keys.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../support/core/policies.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { FRAME_NEAR_KEYS_MAX } from '../../../cluster/resource-limits.ts'
+import { FRAME_NEAR_KEYS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../../src/core/limiter/policy.ts'
 import { createBillingCalendar } from '../../../src/rules/values/billing-calendar.ts'

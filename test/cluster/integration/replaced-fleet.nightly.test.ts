@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { RolloutEditor } from '../../../src/control/rollouts/rollout-editor.ts'
+import { COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 const NODES = 9

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { FANOUT } from '../../../cluster/resource-limits.ts'
-import { turnMsMax } from '../../../cluster/timing.ts'
+import { FANOUT, turnMsMax } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1 } from '../../support/core/nodes.ts'
 import { limitBy, SLIDING } from '../../support/core/policies.ts'

@@ -8,7 +8,7 @@ import {
   IWANT_MESSAGES_MAX,
 } from '../../../cluster/libp2p/resource-limits.ts'
 import { nodeIdOf } from '../../../cluster/libp2p/security/identity.ts'
-import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import {
   FRAMES,
   HostilePeers,

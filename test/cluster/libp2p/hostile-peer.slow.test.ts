@@ -5,7 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, describe, expect, test } from 'vitest'
 import { GOSSIP_STREAM_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import { nodeIdOf } from '../../../cluster/libp2p/security/identity.ts'
-import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import {
   FRAMES,
   HostilePeers,

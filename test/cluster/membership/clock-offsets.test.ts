@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ClockOffsets } from '../../../cluster/membership/clock-offsets.ts'
-import { CLOCK_OFFSET_WINDOW_MS } from '../../../cluster/resource-limits.ts'
+import { CLOCK_OFFSET_WINDOW_MS, ClockOffsets } from '../../../cluster/membership/clock-offsets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 
 const peer = 'n2' as NodeId

@@ -4,7 +4,7 @@ import {
   HEARTBEAT_TIMEOUT_INTERVALS,
   SUSPECT_MISSED_HEARTBEATS,
   SUSPICION_TIMEOUT_MS,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/timing.ts'
 import { n1 } from '../../support/core/nodes.ts'
 
 const GOSSIP_MS = 500

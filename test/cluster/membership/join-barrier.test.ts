@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import { redialDelayMs } from '../../../cluster/libp2p/discovery/redial-loop.ts'
 import { DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
-import { JoinBarrier } from '../../../cluster/membership/join-barrier.ts'
-import { JOIN_MS_MAX, JOIN_SETTLE_MS, JOIN_TIMEOUT_MS } from '../../../cluster/resource-limits.ts'
+import {
+  JOIN_MS_MAX,
+  JOIN_SETTLE_MS,
+  JOIN_TIMEOUT_MS,
+  JoinBarrier,
+} from '../../../cluster/membership/join-barrier.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n2, n3 } from '../../support/core/nodes.ts'
 

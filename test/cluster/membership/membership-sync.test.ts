@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../cluster/membership/cluster-mode.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
-import { MembershipSync } from '../../../cluster/membership/membership-sync.ts'
+import {
+  MEMBERSHIP_SYNCS_PER_INTERVAL,
+  MembershipSync,
+} from '../../../cluster/membership/membership-sync.ts'
 import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
-import {
-  FRAME_MEMBERS_MAX,
-  MEMBERSHIP_SYNCS_PER_INTERVAL,
-  SMALL_CLUSTER_MEMBERS_MAX,
-} from '../../../cluster/resource-limits.ts'
+import { FRAME_MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 

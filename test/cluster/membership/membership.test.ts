@@ -2,14 +2,11 @@ import fc from 'fast-check'
 import { describe, expect, it, test } from 'vitest'
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
+import { RUMOUR_REPEATS } from '../../../cluster/membership/rumour-queue.ts'
+import { FIRST_LINK_GRACE_MS } from '../../../cluster/membership/standing.ts'
 import type { MemberRecord, MemberState } from '../../../cluster/message.ts'
-import {
-  FIRST_LINK_GRACE_MS,
-  FORGET_AFTER_MS,
-  MEMBERS_MAX,
-  RUMOUR_REPEATS,
-  SUSPICION_TIMEOUT_MS,
-} from '../../../cluster/resource-limits.ts'
+import { FORGET_AFTER_MS, SUSPICION_TIMEOUT_MS } from '../../../cluster/timing.ts'
+import { MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2 } from '../../support/core/nodes.ts'
 import { GOSSIP_MS, NOW_MS, tableOf } from './member-table.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
+import { MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/core/nodes.ts'
 import { NOW_MS, tableOf } from './member-table.ts'

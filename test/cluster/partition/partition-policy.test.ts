@@ -6,7 +6,7 @@ import {
   type PartitionPolicy,
   partitionLimit,
 } from '../../../cluster/partition/partition-policy.ts'
-import { PARTITION_HOLD_MS } from '../../../cluster/resource-limits.ts'
+import { PARTITION_HOLD_MS } from '../../../cluster/timing.ts'
 
 const POLICIES: PartitionPolicy[] = ['majority', 'share', 'open', 'closed']
 const before = PARTITION_HOLD_MS - 1

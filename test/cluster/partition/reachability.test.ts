@@ -1,11 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { Membership } from '../../../cluster/membership/membership.ts'
+import { CONNECTION_REFUSED_DOUBT_MS, Membership } from '../../../cluster/membership/membership.ts'
+import { FIRST_LINK_GRACE_MS } from '../../../cluster/membership/standing.ts'
 import { MEMBER_STATES, type MemberRecord } from '../../../cluster/message.ts'
-import {
-  CONNECTION_REFUSED_DOUBT_MS,
-  FIRST_LINK_GRACE_MS,
-} from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 

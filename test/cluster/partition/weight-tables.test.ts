@@ -3,12 +3,11 @@ import { describe, expect, test } from 'vitest'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { type WeightTable, weightsByDemand } from '../../../cluster/partition/weight-table.ts'
-import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import {
+  PartitionWeightTables,
   WEIGHT_PROPOSAL_INTERVAL_MS,
-  WEIGHT_TABLES_MAX,
-  WEIGHTED_MEMBERS_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/partition/weight-tables.ts'
+import { WEIGHT_TABLES_MAX, WEIGHTED_MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'

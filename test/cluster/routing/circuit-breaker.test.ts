@@ -4,8 +4,8 @@ import {
   BREAKER_PROBE_INTERVAL_MS,
   BREAKER_RESET_MS,
   BREAKER_WINDOW_MS,
-} from '../../../cluster/resource-limits.ts'
-import { CircuitBreaker } from '../../../cluster/routing/circuit-breaker.ts'
+  CircuitBreaker,
+} from '../../../cluster/routing/circuit-breaker.ts'
 
 function openBreaker(): CircuitBreaker {
   const breaker = new CircuitBreaker()

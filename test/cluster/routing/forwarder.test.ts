@@ -5,15 +5,19 @@ import { seededRandom } from '../../../cluster/random.ts'
 import {
   BREAKER_FAILURES,
   BREAKER_PROBE_INTERVAL_MS,
+} from '../../../cluster/routing/circuit-breaker.ts'
+import { Forwarder } from '../../../cluster/routing/forwarder.ts'
+import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import {
   FORWARD_TIMEOUT_MS_MIN,
   FORWARDS_PENDING_MAX,
+} from '../../../cluster/routing/resource-limits.ts'
+import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import {
   FRAME_CHECKS_MAX,
   HOPS_MAX,
   MESSAGE_RULES_MAX,
-} from '../../../cluster/resource-limits.ts'
-import { Forwarder } from '../../../cluster/routing/forwarder.ts'
-import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
-import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { limiterOf, NOW_MS, stateOf } from '../../support/core/limiters.ts'
 import { n2, n3 } from '../../support/core/nodes.ts'

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { FORWARDS_PENDING_MAX } from '../../../cluster/resource-limits.ts'
 import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import {
   KeyQueues,
@@ -7,6 +6,7 @@ import {
   type QueueKey,
   type WaitReason,
 } from '../../../cluster/routing/key-queues.ts'
+import { FORWARDS_PENDING_MAX } from '../../../cluster/routing/resource-limits.ts'
 
 function createQueues() {
   const queues = new KeyQueues()

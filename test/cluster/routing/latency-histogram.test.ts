@@ -1,7 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { FORWARD_TIMEOUT_MS_MAX, FORWARD_TIMEOUT_MS_MIN } from '../../../cluster/resource-limits.ts'
 import { LatencyHistogram } from '../../../cluster/routing/latency-histogram.ts'
+import {
+  FORWARD_TIMEOUT_MS_MAX,
+  FORWARD_TIMEOUT_MS_MIN,
+} from '../../../cluster/routing/resource-limits.ts'
 
 const TIMEOUT_MS_MAX = FORWARD_TIMEOUT_MS_MAX
 

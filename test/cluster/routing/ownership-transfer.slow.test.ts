@@ -1,6 +1,7 @@
 import { describe, expect, it, test } from 'vitest'
 import type { MemberState } from '../../../cluster/message.ts'
-import { OWNERSHIP_TRANSFER_MS_MAX, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { OWNERSHIP_TRANSFER_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'

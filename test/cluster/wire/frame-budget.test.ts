@@ -11,6 +11,9 @@ import {
 } from '../../../cluster/entries/resource-limits.ts'
 import { FIRST_HAND_OVER_ID } from '../../../cluster/hand-over/hand-over-message.ts'
 import type { ForwardMessage, MemberRecord, Message } from '../../../cluster/message.ts'
+import { USAGE_ROOM } from '../../../cluster/routing/forward-batches.ts'
+import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
 import {
   ADDRESS_BYTES_MAX,
   COST_MAX,
@@ -37,10 +40,7 @@ import {
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
-import { USAGE_ROOM } from '../../../cluster/routing/forward-batches.ts'
-import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
-import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import { type Counts, KEY_RULE_BYTES_MAX, NO_COUNTS } from '../../../crdt/counts.ts'
 import { LOGICAL_MAX } from '../../../crdt/hybrid-logical-clock.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'

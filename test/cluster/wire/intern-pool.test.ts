@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { MemberRecord } from '../../../cluster/message.ts'
-import { MEMBERS_MAX } from '../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+import { MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord } from '../../support/core/nodes.ts'
 

@@ -3,17 +3,17 @@ import { Packr, Unpackr } from 'msgpackr'
 import { describe, expect, it } from 'vitest'
 import type { ForwardedCheck, ForwardMessage } from '../../../cluster/message.ts'
 import {
-  FRAME_BYTES_MAX,
-  FRAME_CHECKS_MAX,
-  FRAME_TRACES_MAX,
-  QUERY_BODY_BYTES_MAX,
-} from '../../../cluster/resource-limits.ts'
-import {
   type DecodeResult,
   decodeMessage,
   encodeMessage,
 } from '../../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
+import {
+  FRAME_BYTES_MAX,
+  FRAME_CHECKS_MAX,
+  FRAME_TRACES_MAX,
+  QUERY_BODY_BYTES_MAX,
+} from '../../../cluster/wire/resource-limits.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { outsideLimits } from '../../support/core/message-limits.ts'

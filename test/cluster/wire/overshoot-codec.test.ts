@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { OvershootSyncMessage } from '../../../cluster/overshoot/overshoot-message.ts'
+import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import {
   FRAME_BUSY_KEYS_MAX,
   FRAME_BYTES_MAX,
@@ -9,8 +10,7 @@ import {
   FRAME_PAUSE_NUMBERS_MAX,
   FRAME_REPORTS_MAX,
   PEER_REPORTS_MAX,
-} from '../../../cluster/resource-limits.ts'
-import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import { KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
 
 const [WORD, LARGE] = [0xffff_ffff, 2 ** 40]

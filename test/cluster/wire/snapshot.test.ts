@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { CLOCK_AHEAD_MS_MAX, FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
+import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import {
   mergeSnapshotFrame,
   SNAPSHOT_HEADER_BYTES,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { verifyBackup } from '../../../src/control/backups/backup-format.ts'
 import { DisklessCluster, type DisklessNode } from '../../support/backups/diskless-cluster.ts'
 import { API, customers, DAY_MS, QUOTA, quotaRules } from '../../support/backups/quotas.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { COMPACTION_AFTER_MS } from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { SELF } from '../../../src/core/limiter/store/actor-table.ts'
+import { COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
 
 test('the counts of a few former nodes do not push keys out of a table', () => {

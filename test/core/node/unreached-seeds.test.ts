@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { seededRandom } from '../../../cluster/random.ts'
-import { JOIN_TIMEOUT_MS, TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { Node } from '../../../src/core/node/node.ts'
 import type { CoreNodeOptions } from '../../../src/core/node/node-options.ts'

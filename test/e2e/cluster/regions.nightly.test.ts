@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import { allotmentsOvershoot, overshootBound } from '../../../cluster/partition/partition-policy.ts'
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { overshootOf } from '../../../sim/checkers/model/overshoot.ts'
 import { missingForLongLink } from '../../support/regions/long-link.ts'
 import {

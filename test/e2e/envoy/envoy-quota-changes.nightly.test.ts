@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { REPORT_MS } from '../../../src/core/node/allotments/envoy-allotment.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { envoyPackage } from '../../support/envoy/envoy.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { overshootOf } from '../../../sim/checkers/model/overshoot.ts'
 import { envoyPackage } from '../../support/envoy/envoy.ts'
 import { QuotaEnvoy } from '../../support/envoy/quotas/quota-envoy.ts'

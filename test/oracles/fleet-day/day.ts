@@ -1,15 +1,13 @@
+import { ABSENCE_INTERVAL_MS } from '../../../cluster/membership/membership-sync.ts'
 import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { Random } from '../../../cluster/random.ts'
-import {
-  ABSENCE_INTERVAL_MS,
-  URGENT_COMPACTION_AFTER_MS,
-} from '../../../cluster/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Violation } from '../../../sim/checkers/oracle.ts'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
 import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { URGENT_COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { Accounts, PLAN } from './accounts.ts'
 import { DNS_MODES, Platform } from './platform.ts'
 import { TRIAL, Trials } from './trials.ts'

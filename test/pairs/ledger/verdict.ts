@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS, PARTITION_HOLD_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS, PARTITION_HOLD_MS } from '../../../cluster/timing.ts'
 import type { LimitUsage } from '../../../src/rules/evaluation/usage.ts'
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
 import {
   closeNodes,

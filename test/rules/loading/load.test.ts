@@ -5,7 +5,7 @@ import {
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import { YAML_BYTES_MAX, YAML_NESTING_MAX } from '../../../src/base/documents/yaml-document.ts'
 import { DEMO_RULES } from '../../../src/rules/demo-rules.ts'
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 const REGIONS = ['eu', 'eu', 'us', 'asia']

@@ -4,7 +4,7 @@ import {
   LARGE_REST_TICK_MS_MAX,
   REST_TICK_MS,
   TICK_MS,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/timing.ts'
 import { TickTimer } from '../../../src/runtime/timing/tick-timer.ts'
 
 function timer(onTick: () => void = () => undefined) {

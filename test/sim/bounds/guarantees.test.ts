@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { allotmentsOvershoot, overshootBound } from '../../../cluster/partition/partition-policy.ts'
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { findScenario } from '../../../sim/scenarios/all.ts'
 import { B, R } from '../../../sim/scenarios/scenario.ts'
 

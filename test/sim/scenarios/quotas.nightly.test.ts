@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ALLOTMENT_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { ORACLES } from '../../../sim/checkers/all.ts'
 import { ratePerMs } from '../../../sim/engine/envoys/envoy-filter.ts'
 import { READY_MS } from '../../../sim/engine/experiment.ts'

@@ -24,9 +24,9 @@ import {
   type AllotmentUpdate,
   WHOLE_SHARE,
 } from '../../../cluster/regions/allotment-messages.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import {
   ADDRESS_BYTES_MAX,
-  ALLOTMENT_MS,
   COST_MAX,
   COUNT_NUMBERS_MAX,
   FRAME_ACTORS_MAX,
@@ -53,7 +53,7 @@ import {
   RULES_VERSION_BYTES_MAX,
   WEIGHT_TABLES_MAX,
   WEIGHTED_MEMBERS_MAX,
-} from '../../../cluster/resource-limits.ts'
+} from '../../../cluster/wire/resource-limits.ts'
 import { type Counts, type DigestBlock, KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
 import { bytesOf } from './messages.ts'

@@ -24,11 +24,11 @@ import {
 import { OVERSHOOT_STAGES } from '../../../cluster/overshoot/overshoot-message.ts'
 import { type WeightTable, weightsByDemand } from '../../../cluster/partition/weight-table.ts'
 import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
+import { FORWARD_STALE_MS } from '../../../cluster/routing/resource-limits.ts'
 import {
   ADDRESS_BYTES_MAX,
-  ALLOTMENT_MS,
   COST_MAX,
-  FORWARD_STALE_MS,
   FRAME_ALLOTMENTS_MAX,
   FRAME_CHECKS_MAX,
   FRAME_DIGESTS_MAX,
@@ -48,9 +48,14 @@ import {
   RULES_VERSION_BYTES_MAX,
   WEIGHT_TABLES_MAX,
   WEIGHTED_MEMBERS_MAX,
-} from '../../../cluster/resource-limits.ts'
-import type { Counts, CountsBlock, DigestBlock, RequestedBuckets } from '../../../crdt/counts.ts'
-import { LIMIT_KINDS } from '../../../crdt/counts.ts'
+} from '../../../cluster/wire/resource-limits.ts'
+import {
+  type Counts,
+  type CountsBlock,
+  type DigestBlock,
+  LIMIT_KINDS,
+  type RequestedBuckets,
+} from '../../../crdt/counts.ts'
 import { LOGICAL_MAX } from '../../../crdt/hybrid-logical-clock.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
 import type { Stamp } from '../../../crdt/lww-map.ts'

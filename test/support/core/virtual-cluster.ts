@@ -4,7 +4,7 @@ import type { EvidenceOptions } from '../../../cluster/membership/evidence/evide
 import type { NodeDescription } from '../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../cluster/outbox.ts'
 import { seededRandom } from '../../../cluster/random.ts'
-import { TICK_MS } from '../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { LinkChange, Transport } from '../../../cluster/transport.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { incarnationAt, type NodeId } from '../../../crdt/node-id.ts'
@@ -16,8 +16,7 @@ import type {
   Rejection,
 } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
-import type { PendingAnswer } from '../../../src/core/node/node.ts'
-import { Node } from '../../../src/core/node/node.ts'
+import { Node, type PendingAnswer } from '../../../src/core/node/node.ts'
 import type { CoreNodeOptions } from '../../../src/core/node/node-options.ts'
 import { liveCounts } from './limiters.ts'
 import { memberRecord, nodeOptions } from './nodes.ts'

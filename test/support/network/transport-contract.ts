@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { FRAME_BYTES_MAX } from '../../../cluster/resource-limits.ts'
 import type { Transport } from '../../../cluster/transport.ts'
+import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { Recorder } from './transport-recorder.ts'
 

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { ALLOTMENT_MS, GOSSIP_INTERVAL_MS } from '../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { NAMES, type TimedAnswer, type TwoRegions } from './two-regions.ts'
 
 /** Too slow for automatic leases, so that only parts save forwards. */

@@ -1,4 +1,4 @@
-import { GOSSIP_INTERVAL_MS } from '../../../../cluster/resource-limits.ts'
+import { GOSSIP_INTERVAL_MS } from '../../../../cluster/timing.ts'
 import { getOrCreate } from '../../../engine/maps.ts'
 import type { Architecture } from '../architecture.ts'
 import { KeyBuckets } from './bucket.ts'

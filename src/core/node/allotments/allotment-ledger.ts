@@ -11,14 +11,13 @@ import {
   type TransferredAllotment,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import type { Replica } from '../../../../cluster/replica.ts'
 import {
   ALLOTMENT_IDLE_MS,
   ALLOTMENT_MS,
   ALLOTMENT_TRANSIT_MS,
   ALLOTMENTS_MAX,
-  KEY_ALLOTMENTS_MAX,
-} from '../../../../cluster/resource-limits.ts'
+} from '../../../../cluster/regions/resource-limits.ts'
+import type { Replica } from '../../../../cluster/replica.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { leaseDurationMs } from '../../limiter/leasing.ts'
@@ -40,6 +39,9 @@ import {
   RESERVE_SHARE,
   refillPerMs,
 } from './held-allotment.ts'
+
+/** Maximum number of allotments of one key. */
+const KEY_ALLOTMENTS_MAX = 1_024
 
 /**
  * What the owner must assume about a holder: upper bounds of its share, and of the tokens that it

@@ -10,15 +10,15 @@ import {
   OTHER_LIMITS,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import type { Replica } from '../../../../cluster/replica.ts'
 import {
   ALLOTMENT_MS,
   ALLOTMENT_RENEWAL_MS,
   ALLOTMENTS_MAX,
-  FRAME_ALLOTMENTS_MAX,
-  IDLE_TICK_MS,
-} from '../../../../cluster/resource-limits.ts'
+} from '../../../../cluster/regions/resource-limits.ts'
+import type { Replica } from '../../../../cluster/replica.ts'
 import type { InFlightCheck } from '../../../../cluster/routing/in-flight-check.ts'
+import { IDLE_TICK_MS } from '../../../../cluster/timing.ts'
+import { FRAME_ALLOTMENTS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import { type KeyRef, NO_COUNTS } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Decision } from '../../limiter/decision.ts'

@@ -9,7 +9,7 @@ import {
   ALLOTMENT_MS,
   ALLOTMENT_RENEWAL_MS,
   ALLOTMENT_TRANSIT_MS,
-} from '../../../../cluster/resource-limits.ts'
+} from '../../../../cluster/regions/resource-limits.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy, Rule } from '../../limiter/policy.ts'

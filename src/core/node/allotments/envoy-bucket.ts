@@ -1,5 +1,8 @@
 import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
-import { ALLOTMENT_RENEWAL_MS, ALLOTMENT_TRANSIT_MS } from '../../../../cluster/resource-limits.ts'
+import {
+  ALLOTMENT_RENEWAL_MS,
+  ALLOTMENT_TRANSIT_MS,
+} from '../../../../cluster/regions/resource-limits.ts'
 import type { EnvoyAllotment } from './envoy-allotment.ts'
 
 /**

@@ -3,7 +3,7 @@ import {
   type AllotmentUpdate,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
-import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/regions/resource-limits.ts'
 import type { Answer } from '../../limiter/check.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { createRuleHasher, type KeyHash } from '../../limiter/key-hash.ts'

@@ -10,7 +10,7 @@ import {
   ALLOTMENT_IDLE_MS,
   ALLOTMENT_MS,
   ALLOTMENT_RENEWAL_MS,
-} from '../../../../cluster/resource-limits.ts'
+} from '../../../../cluster/regions/resource-limits.ts'
 import { penalise } from '../../limiter/adjustments/penalty.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'

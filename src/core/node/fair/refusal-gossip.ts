@@ -1,6 +1,6 @@
 import type { Message } from '../../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../../cluster/outbox.ts'
-import { FRAME_REFUSED_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
+import { FRAME_REFUSED_KEYS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 
 /** Gossip does not report a reset of the key. A flood is refused again, which renews the report. */
 const VALID_MS_MAX = 30_000

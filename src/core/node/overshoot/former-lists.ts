@@ -1,4 +1,4 @@
-import { HAND_OVER_MS_MAX } from '../../../../cluster/resource-limits.ts'
+import { HAND_OVER_MS_MAX } from '../../../../cluster/timing.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { OvershootPeer } from './overshoot-peer.ts'
 

@@ -1,5 +1,4 @@
 import type { ListExtent } from '../../../../cluster/overshoot/overshoot-message.ts'
-import { NEAR_KEYS_MAX } from '../../../../cluster/resource-limits.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { usedUpOf } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
@@ -8,7 +7,7 @@ import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearnes
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { FormerLimits } from './former-limits.ts'
-import { type KeyOfRule, type Listing, NearKeys } from './near-keys.ts'
+import { type KeyOfRule, type Listing, NEAR_KEYS_MAX, NearKeys } from './near-keys.ts'
 import { NearRumours } from './near-rumours.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
 

@@ -1,10 +1,12 @@
-import { STEP_ROWS_MAX } from '../../../../cluster/resource-limits.ts'
-import type { WorkBudget } from '../../../../cluster/work-budget.ts'
+import { STEP_ROWS_MAX, type WorkBudget } from '../../../../cluster/work-budget.ts'
 import type { UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { KeyLevel } from '../../limiter/overshoot/key-level.ts'
 import { HEAD } from '../../limiter/store/key-table.ts'
+
+/** The near keys of all owners together. Each node has a copy of them. */
+export const NEAR_KEYS_MAX = 262_144
 
 /** The level of a busy key, under the limits with this fingerprint. */
 export interface ListedLevel extends KeyLevel {

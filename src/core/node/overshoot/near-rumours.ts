@@ -1,5 +1,5 @@
 import type { NearRumour } from '../../../../cluster/overshoot/overshoot-message.ts'
-import { FRAME_NEAR_RUMOURS_MAX } from '../../../../cluster/resource-limits.ts'
+import { FRAME_NEAR_RUMOURS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 
 /** Enough to reach all nodes: each round multiplies those that know a rumour by four or more. */
 const RELAY_ROUNDS = 6

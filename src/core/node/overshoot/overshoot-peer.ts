@@ -14,11 +14,10 @@ import {
   FRAME_NEAR_KEYS_MAX,
   FRAME_PAUSE_NUMBERS_MAX,
   FRAME_REPORTS_MAX,
-  NEAR_KEYS_MAX,
-} from '../../../../cluster/resource-limits.ts'
+} from '../../../../cluster/wire/resource-limits.ts'
 import { keyId } from '../../limiter/key-hash.ts'
 import type { Epochs } from './epochs.ts'
-import type { Listing, NearKeys } from './near-keys.ts'
+import { type Listing, NEAR_KEYS_MAX, type NearKeys } from './near-keys.ts'
 import { ReportReceiver, ReportSender } from './report-channel.ts'
 
 /** What this node says about itself to all peers. */

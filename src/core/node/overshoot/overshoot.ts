@@ -1,5 +1,5 @@
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
-import { PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { PEER_REPORTS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { BackendCheck } from '../../limiter/check.ts'
 import type { Decision } from '../../limiter/decision.ts'

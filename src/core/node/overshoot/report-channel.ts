@@ -2,7 +2,7 @@ import type {
   AdmissionReport,
   OvershootSyncMessage,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
-import { FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 
 /** A check that was admitted at once. */

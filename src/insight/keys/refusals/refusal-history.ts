@@ -1,4 +1,4 @@
-import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { Refusal } from './refusal.ts'
 
 const REFUSALS_MAX = 1_000

@@ -1,4 +1,4 @@
-import { TICK_MS } from '../../../../cluster/resource-limits.ts'
+import { TICK_MS } from '../../../../cluster/timing.ts'
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
 import { fittingReport } from '../../../runtime/cluster/node-reports.ts'
 import { highestCounts, type KeyCounts } from './key-counts.ts'

@@ -1,4 +1,4 @@
-import { IDLE_TICK_MS } from '../../../../cluster/resource-limits.ts'
+import { IDLE_TICK_MS } from '../../../../cluster/timing.ts'
 import type { QuotaStreamView } from '../../../insight/allotments/cluster-quotas.ts'
 import type { QuotaService, QuotaSession, QuotaStream } from '../quota-protocol.ts'
 import { type QuotaDependencies, StreamQuotas } from './stream-quotas.ts'

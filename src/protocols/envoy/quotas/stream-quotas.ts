@@ -1,5 +1,8 @@
 import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
-import { ALLOTMENT_RENEWAL_MS, ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
+import {
+  ALLOTMENT_RENEWAL_MS,
+  ALLOTMENTS_MAX,
+} from '../../../../cluster/regions/resource-limits.ts'
 import { hasRawBytes } from '../../../base/byte-text.ts'
 import { REPORT_MS } from '../../../core/node/allotments/envoy-allotment.ts'
 import { EnvoyQuota, type QuotaNode } from '../../../core/node/allotments/envoy-quota.ts'

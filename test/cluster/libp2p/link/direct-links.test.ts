@@ -10,7 +10,7 @@ import {
 import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
 import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
-import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../../cluster/resource-limits.ts'
+import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../../cluster/membership/cluster-mode.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 

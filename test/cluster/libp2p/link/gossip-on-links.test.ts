@@ -7,7 +7,7 @@ import {
   GOSSIP_QUEUED_BYTES_MAX,
   GOSSIP_RPC_BYTES_MAX,
 } from '../../../../cluster/libp2p/resource-limits.ts'
-import { FRAME_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'

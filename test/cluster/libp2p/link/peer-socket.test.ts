@@ -5,7 +5,7 @@ import { encodeFrame, OversizeFrameError } from '../../../../cluster/libp2p/link
 import { SendQueueFullError } from '../../../../cluster/libp2p/link/peer-channel.ts'
 import { PeerSocket } from '../../../../cluster/libp2p/link/peer-socket.ts'
 import { KEEPALIVES_MISSED_MAX } from '../../../../cluster/libp2p/resource-limits.ts'
-import { FRAME_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { FRAME_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import { until } from '../../../support/network/libp2p-transports.ts'
 
 const sockets: Socket[] = []

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
-import { CONNECTED_NODES_MAX } from '../../../../cluster/resource-limits.ts'
+import { CONNECTED_NODES_MAX } from '../../../../cluster/membership/cluster-mode.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { MESSAGE_RULES_MAX } from '../../../../cluster/resource-limits.ts'
 import { decodeMessage, encodeMessage } from '../../../../cluster/wire/message-codec.ts'
+import { MESSAGE_RULES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { Counts } from '../../../../crdt/counts.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ALLOTMENT_IDLE_MS, ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_IDLE_MS, ALLOTMENT_MS } from '../../../../cluster/regions/resource-limits.ts'
 import { SLOTS_RULE } from '../../../../src/core/limiter/modifiers/slot-record.ts'
 import type { LimitPolicy, Rule } from '../../../../src/core/limiter/policy.ts'
 import { n1, n2, n3, n4 } from '../../../support/core/nodes.ts'

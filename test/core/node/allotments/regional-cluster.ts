@@ -1,5 +1,5 @@
 import type { NodeDescription } from '../../../../cluster/message.ts'
-import { ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../../cluster/regions/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Rule } from '../../../../src/core/limiter/policy.ts'
 import { preferenceListOf } from '../../../cluster/owned-key.ts'

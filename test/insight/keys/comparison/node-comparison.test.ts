@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { ComparedAnswer } from '../../../../src/insight/keys/comparison/compared-decisions.ts'
 import { DIFFERING_KEYS_MAX } from '../../../../src/insight/keys/comparison/differing-keys.ts'
 import { NodeComparison } from '../../../../src/insight/keys/comparison/node-comparison.ts'

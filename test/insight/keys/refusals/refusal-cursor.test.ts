@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import {
   decodeCursor,
   encodeCursor,

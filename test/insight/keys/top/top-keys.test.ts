@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/resource-limits.ts'
+import { QUERY_BODY_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import { WINDOW_MS, WINDOWS } from '../../../../src/insight/keys/top/recent-counts.ts'
 import { TopKeys } from '../../../../src/insight/keys/top/top-keys.ts'
 import type { RuleAnswer } from '../../../../src/rules/evaluation/rule-answer.ts'

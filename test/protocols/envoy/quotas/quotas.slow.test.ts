@@ -1,6 +1,6 @@
 import { pino } from 'pino'
 import { describe, expect, test } from 'vitest'
-import { ALLOTMENT_MS, ALLOTMENTS_MAX } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS, ALLOTMENTS_MAX } from '../../../../cluster/regions/resource-limits.ts'
 import { ASSIGNMENT_SECONDS } from '../../../../src/core/node/allotments/envoy-bucket.ts'
 import type { NodeOptions } from '../../../../src/index.ts'
 import { bucketOf, type QuotaClient } from '../../../support/envoy/quotas/quota-client.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SNAPSHOT_INTERVAL_MS } from '../../../../cluster/resource-limits.ts'
+import { SNAPSHOT_INTERVAL_MS } from '../../../../cluster/wire/snapshot.ts'
 import type { Fault } from '../../../../sim/engine/faults/fault.ts'
 import type { SnapshotReadResult } from '../../../../sim/engine/host/snapshots.ts'
 import { runExperiment } from '../../../../sim/engine/run-experiment.ts'

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest'
-import { ALLOTMENT_MS } from '../../../../cluster/resource-limits.ts'
+import { ALLOTMENT_MS } from '../../../../cluster/regions/resource-limits.ts'
 import { createNode, type NodeOptions } from '../../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../../src/protocols/envoy/quota-protocol.ts'
 import { outputOf } from '../../../cli/command-output.ts'

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import { COST_MAX } from '../../../../../cluster/resource-limits.ts'
+import { COST_MAX } from '../../../../../cluster/wire/resource-limits.ts'
 import { RESERVATION_MS_MAX } from '../../../../core/limiter/adjustments/settlement.ts'
 import { RESERVATION_MS_DEFAULT } from '../../../../runtime/checks/reservations.ts'
 import { addRoute } from '../../add-route.ts'

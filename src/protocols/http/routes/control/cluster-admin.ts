@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
-import { NODE_ID_BYTES_MAX } from '../../../../../cluster/resource-limits.ts'
+import { NODE_ID_BYTES_MAX } from '../../../../../cluster/wire/resource-limits.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
