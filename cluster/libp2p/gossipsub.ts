@@ -134,6 +134,12 @@ export function slowHeartbeatUnless(
   })
 }
 
+/** Gossipsub does not clear its timer when it stops, which would keep a finished process alive. */
+export function stopHeartbeat(pubsub: unknown): void {
+  const { status } = pubsub as { readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout } }
+  clearTimeout(status?.heartbeatTimeout)
+}
+
 /** The members of gossipsub that keep its peers. */
 interface PeerTable {
   readonly peers: Map<string, PeerId>

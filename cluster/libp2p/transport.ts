@@ -1,10 +1,11 @@
 import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
-import { compareNodeIds, type NodeId } from '../../crdt/node-id.ts'
-import { CONNECTED_NODES_MAX, isFullMesh } from '../membership/cluster-mode.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import { isFullMesh } from '../membership/cluster-mode.ts'
 import type { Discovery, Transport, TransportListener } from '../transport.ts'
 import { FRAME_BYTES_MAX, MEMBER_ADDRESSES_MAX } from '../wire/resource-limits.ts'
-import { type DialKind, Dialler } from './discovery/dialler.ts'
+import { Dialler } from './discovery/dialler.ts'
+import { KnownPeers } from './discovery/known-peers.ts'
 import { MulticastDiscovery } from './discovery/multicast.ts'
 import { createNameResolver } from './discovery/name-resolver.ts'
 import {
@@ -13,7 +14,6 @@ import {
   formatPeerAddress,
   type PeerAddress,
   parsePeerAddress,
-  parsePeerAddresses,
   parsePeerListenAddress,
 } from './discovery/peer-address.ts'
 import { RedialLoop } from './discovery/redial-loop.ts'
@@ -22,7 +22,7 @@ import { RefusedLinks } from './discovery/refused-links.ts'
 import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
-import { slowHeartbeatUnless } from './gossipsub.ts'
+import { slowHeartbeatUnless, stopHeartbeat } from './gossipsub.ts'
 import { createLibp2pNode, type Libp2pNode } from './libp2p-node.ts'
 import { DirectLinks } from './link/direct-links.ts'
 import { GossipOnLinks } from './link/gossip-on-links.ts'
@@ -32,9 +32,7 @@ import { SharedPort } from './link/shared-port.ts'
 import { SilentPeers } from './link/silent-peers.ts'
 import {
   DIAL_DELAY_MS,
-  LINK_LOSS_DIAL_DELAY_MS,
   MALFORMED_FRAME_PAUSE_MS,
-  RATIONED_TARGETS_MIN,
   SEEDS_MAX,
   STOP_CLOSE_MS,
   STOP_FLUSH_MS,
@@ -42,13 +40,11 @@ import {
 import { AcceptedKeys } from './security/accepted-keys.ts'
 import {
   assertSecretConfigured,
-  createAllowList,
-  isNotBlocked,
+  ConnectionGater,
   listenError,
 } from './security/connection-gater.ts'
 import { DuplicateIdentity } from './security/duplicate-identity.ts'
 import { createIdentity, nodeIdOf } from './security/identity.ts'
-import { PeerBlocklist } from './security/peer-blocklist.ts'
 
 export interface Libp2pTransportOptions {
   /** This node's identity. Without it, the node has a new one at each start. */
@@ -140,8 +136,7 @@ export async function createLibp2pTransport(
   const privateKey = options.privateKey ?? (await createIdentity())
   const self = nodeIdOf(privateKey)
   const onFault = options.onFault ?? (() => undefined)
-  const isAllowed = createAllowList(self, options.allow, onFault)
-  const blocklist = new PeerBlocklist()
+  const gater = new ConnectionGater(self, options.allow, onFault)
   const sharedPort = new SharedPort()
   const silentPeers = new SilentPeers(options.gossipIntervalMs)
   const duplicateIdentity = new DuplicateIdentity(self)
@@ -153,25 +148,14 @@ export async function createLibp2pTransport(
     topic: options.topic,
     fanout: options.fanout,
     gossipIntervalMs: options.gossipIntervalMs,
-    isAllowed: (peer) => isAllowed(peer) && isNotBlocked(peer, blocklist, onFault),
+    isAllowed: (peer) => gater.mayConnect(peer),
     onAccepted: (peer) => duplicateIdentity.onAccepted(peer),
     sharedPort,
     isSilent: (peer) => silentPeers.isSilent(peer),
     gossipOnLinks,
   })
   const adapter = new Libp2pAdapter(
-    {
-      node,
-      sharedPort,
-      silentPeers,
-      gossipOnLinks,
-      self,
-      keys,
-      isAllowed,
-      blocklist,
-      duplicateIdentity,
-      onFault,
-    },
+    { node, sharedPort, silentPeers, gossipOnLinks, self, keys, gater, duplicateIdentity, onFault },
     { ...options, privateKey, announce, seeds },
   )
   await adapter.start().catch((thrown) => {
@@ -185,14 +169,6 @@ function parseSeedAddresses(seeds: readonly string[]): readonly SeedAddress[] {
   throw new Error(`there are ${seeds.length} seeds: give ${SEEDS_MAX} at most, or a name for them`)
 }
 
-interface KnownPeer {
-  /** The addresses as received, to detect changes. */
-  readonly receivedAddresses: readonly string[]
-  readonly addresses: readonly PeerAddress[]
-  /** The same as multiaddrs without an id. A seed compares each of its addresses with those of all peers. */
-  readonly ips: readonly string[]
-}
-
 interface AdapterDependencies {
   readonly node: Libp2pNode
   readonly sharedPort: SharedPort
@@ -200,29 +176,27 @@ interface AdapterDependencies {
   readonly gossipOnLinks: GossipOnLinks
   readonly self: NodeId
   readonly keys: AcceptedKeys
-  readonly isAllowed: (peer: NodeId) => boolean
-  readonly blocklist: PeerBlocklist
+  readonly gater: ConnectionGater
   readonly duplicateIdentity: DuplicateIdentity
   readonly onFault: OnFault
 }
 
-/** The options that the adapter itself uses, with parsed addresses. */
-interface AdapterOptions
-  extends Pick<
-    Libp2pTransportOptions,
-    'topic' | 'fanout' | 'nameServers' | 'discoveryPollMs' | 'dialTimeoutMs'
-  > {
+/** The options with parsed addresses. */
+interface AdapterOptions extends Omit<Libp2pTransportOptions, 'announce' | 'seeds'> {
   readonly privateKey: PrivateKey
   readonly announce: readonly PeerAddress[]
   readonly seeds: readonly SeedAddress[]
 }
 
+/**
+ * Connects the parts of the transport with each other and with the listener. `Seeds` and
+ * `KnownPeers` decide whom to dial, `Links` carries frames to single peers, and gossipsub to all.
+ */
 class Libp2pAdapter implements Libp2pTransport {
   readonly self: NodeId
   readonly #node: Libp2pNode
   readonly #keys: AcceptedKeys
-  readonly #isAllowed: (peer: NodeId) => boolean
-  readonly #blocklist: PeerBlocklist
+  readonly #gater: ConnectionGater
   readonly #onFault: OnFault
   readonly #topic: string
   readonly #announce: readonly PeerAddress[]
@@ -234,9 +208,7 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #multicast: MulticastDiscovery
   readonly #seeds: Seeds
   readonly #initialSeeds: readonly SeedAddress[]
-  readonly #knownPeers = new Map<NodeId, KnownPeer>()
-  /** The known peers whose link has closed, and that may be alive. */
-  readonly #lostPeers = new Set<NodeId>()
+  readonly #knownPeers: KnownPeers
   /** Broadcasts that are being signed. */
   readonly #pendingBroadcasts = new Set<Promise<unknown>>()
   readonly #stopped = new AbortController()
@@ -244,13 +216,11 @@ class Libp2pAdapter implements Libp2pTransport {
   #stopping: Promise<void> | undefined
 
   constructor(dependencies: AdapterDependencies, options: AdapterOptions) {
-    const { node, sharedPort, silentPeers, self, keys, isAllowed, blocklist, onFault } =
-      dependencies
+    const { node, sharedPort, silentPeers, self, keys, gater, onFault } = dependencies
     this.self = self
     this.#node = node
     this.#keys = keys
-    this.#isAllowed = isAllowed
-    this.#blocklist = blocklist
+    this.#gater = gater
     this.#onFault = onFault
     this.#topic = options.topic
     this.#announce = options.announce
@@ -276,7 +246,7 @@ class Libp2pAdapter implements Libp2pTransport {
         links: this.#links,
         sharedPort,
         keys,
-        isAllowed: (peer) => isAllowed(peer) && isNotBlocked(peer, blocklist, onFault),
+        isAllowed: (peer) => gater.mayConnect(peer),
         onAccepted: (peer) => dependencies.duplicateIdentity.onAccepted(peer),
       },
       { identity: options.privateKey, topic: options.topic },
@@ -287,10 +257,10 @@ class Libp2pAdapter implements Libp2pTransport {
       self,
       fanout: options.fanout,
       isNeeded,
-      linkedPeers: () => this.#links.peers().filter((peer) => this.#knownPeers.has(peer)),
+      linkedPeers: () => this.#links.peers().filter((peer) => this.#knownPeers.addressesOf(peer)),
       connectedPeers: () => this.#links.connectedPeers(),
       connect: (peer) => {
-        const addresses = this.#knownPeers.get(peer)?.addresses ?? []
+        const addresses = this.#knownPeers.addressesOf(peer) ?? []
         return this.#dialler.dialPeer(peer, addresses, this.#stopped.signal, 'overlay')
       },
     })
@@ -306,9 +276,19 @@ class Libp2pAdapter implements Libp2pTransport {
       const error = asError(thrown)
       onFault({ type: 'internal', reason: errorCodeOf(error), error })
     }, options.discoveryPollMs)
+    this.#knownPeers = new KnownPeers({
+      self,
+      links: this.#links,
+      dialler: this.#dialler,
+      redialLoop: this.#redialLoop,
+      mayDial: (peer) => peer !== self && this.#stopping === undefined && gater.isAllowed(peer),
+      onNewPeer: () => this.#overlay.onChange(),
+      onRefused: (peer) => this.#notify((listener) => listener.onConnectionRefused(peer)),
+      onFault,
+    })
     this.#multicast = new MulticastDiscovery(options.topic, {
       addresses: ownAddresses,
-      onPeer: (peer, addresses) => this.#onDiscovered(peer, addresses),
+      onPeer: (peer, addresses) => this.#knownPeers.onDiscovered(peer, addresses),
       onFault,
     })
     this.#initialSeeds = options.seeds
@@ -320,10 +300,10 @@ class Libp2pAdapter implements Libp2pTransport {
       refusalCheck,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
-      dialKind: (members, addresses) => this.#dialKind(members, addresses),
+      dialKind: (members, addresses) => this.#knownPeers.dialKind(members, addresses),
       isLinked: (peer) => this.#links.has(peer),
       isConnected: (peer) => this.#links.isConnected(peer),
-      peersAt: (ip) => this.#peersAt(ip),
+      peersAt: (ip) => this.#knownPeers.peersAt(ip),
       isAnsweredByOther: (startMs) => dependencies.duplicateIdentity.isAnsweredByOther(startMs),
       onFault,
     })
@@ -407,24 +387,7 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   addPeer(peer: NodeId, addresses: readonly string[]): void {
-    if (peer === this.self || this.#stopping !== undefined || !this.#isAllowed(peer)) return
-    const known = this.#knownPeers.get(peer)
-    const receivedAddresses = addresses.slice(0, MEMBER_ADDRESSES_MAX)
-    // Members are reported repeatedly. This must not restart the delays for a dead member.
-    if (known?.receivedAddresses.join() === receivedAddresses.join()) return
-    const parsed = parsePeerAddresses(peer, receivedAddresses, this.#onFault)
-    const ips = parsed.map((address) => formatPeerAddress({ ...address, peer: undefined }))
-    this.#knownPeers.set(peer, { receivedAddresses, addresses: parsed, ips })
-    if (known === undefined) {
-      this.#overlay.onChange()
-      this.#redialLoop.add(
-        peer,
-        (signal) => this.#dialPeer(peer, signal),
-        this.#dialDelayMs(peer, DIAL_DELAY_MS),
-      )
-    } else {
-      this.#redialLoop.retry(peer, this.#dialDelayMs(peer, DIAL_DELAY_MS))
-    }
+    this.#knownPeers.add(peer, addresses)
   }
 
   join(address: string): boolean {
@@ -433,9 +396,7 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   removePeer(peer: NodeId): void {
-    this.#knownPeers.delete(peer)
-    this.#lostPeers.delete(peer)
-    this.#redialLoop.remove(peer)
+    this.#knownPeers.remove(peer)
     this.#keys.forget(peer)
     this.#links.disconnect(peer, 'this peer is forgotten')
   }
@@ -462,7 +423,7 @@ class Libp2pAdapter implements Libp2pTransport {
 
   reportMalformedFrame(peer: NodeId): boolean {
     this.#links.pause(peer, MALFORMED_FRAME_PAUSE_MS)
-    if (!this.#blocklist.recordMalformedFrame(peer, performance.now())) return false
+    if (!this.#gater.blocklist.recordMalformedFrame(peer, performance.now())) return false
     // The peer stays known, so it is dialled again when the block ends.
     this.#links.disconnect(peer, 'too many frames of this peer made no sense')
     return true
@@ -488,80 +449,27 @@ class Libp2pAdapter implements Libp2pTransport {
     await waitAtMost(STOP_CLOSE_MS, Promise.allSettled([this.#node.stop(), multicastStopped]))
   }
 
-  async #dialPeer(peer: NodeId, signal: AbortSignal): Promise<'done' | 'retry'> {
-    const known = this.#knownPeers.get(peer)
-    if (known === undefined || this.#links.has(peer)) return 'done'
-    const outcome = await this.#dialler.dialPeer(
-      peer,
-      known.addresses,
-      signal,
-      this.#dialKind([peer]),
-    )
-    // Peers dial this node, too. A link that opened meanwhile proves that the peer is alive.
-    if (outcome === 'refused' && !signal.aborted && !this.#links.has(peer)) {
-      this.#lostPeers.delete(peer)
-      this.#notify((listener) => listener.onConnectionRefused(peer))
-    }
-    return this.#links.has(peer) ? 'done' : 'retry'
-  }
-
-  /** The addresses of a seed's name show the size of the cluster before its members are known. */
-  #dialKind(peers: readonly NodeId[], seedAddresses = 0): DialKind {
-    const lost = this.#lostPeers
-    // The first link cannot wait: a seed that has restarted would continue alone.
-    const isPaced = lost.size >= RATIONED_TARGETS_MIN && this.#links.size > 0
-    if (isPaced && peers.some((peer) => lost.has(peer))) return 'relink'
-    const nodes = Math.max(this.#knownPeers.size + 1, seedAddresses)
-    return nodes > CONNECTED_NODES_MAX ? 'direct' : 'connection'
-  }
-
-  /** Called repeatedly for each peer on the local network, so one attempt at a time is enough. */
-  #onDiscovered(peer: NodeId, addresses: readonly string[]): void {
-    const key = `multicast ${peer}`
-    if (peer === this.self || this.#stopping !== undefined || this.#redialLoop.has(key)) return
-    if (this.#links.has(peer) || this.#knownPeers.has(peer) || !this.#isAllowed(peer)) return
-    const parsedAddresses = parsePeerAddresses(peer, addresses, this.#onFault)
-    const attempt = async (signal: AbortSignal) => {
-      if (!this.#links.has(peer))
-        await this.#dialler.dialPeer(peer, parsedAddresses, signal, this.#dialKind([peer]))
-      this.#redialLoop.remove(key)
-      return 'done' as const
-    }
-    this.#redialLoop.add(key, attempt, this.#dialDelayMs(peer, DIAL_DELAY_MS))
-  }
-
-  #peersAt(ip: string): NodeId[] {
-    const known = this.#knownPeers
-    return [...known.keys()].filter((peer) => known.get(peer)?.ips.includes(ip))
-  }
-
   #onLinkUp(peer: NodeId, version: number): void {
-    this.#lostPeers.delete(peer)
     this.#dialler.refusedLinks.onLinkUp(peer)
     this.#notify((listener) => listener.onLinkUp(peer, version))
-    this.#redialLoop.onConnected(peer)
+    this.#knownPeers.onLinkUp(peer)
     this.#overlay.onLinkChange()
   }
 
   #onLinkDown(peer: NodeId, isClosedByPeer: boolean): void {
-    if (this.#knownPeers.has(peer)) this.#lostPeers.add(peer)
     this.#overlay.onLinkChange()
     this.#notify((listener) => listener.onLinkDown(peer, isClosedByPeer))
-    this.#redialLoop.retry(peer, this.#dialDelayMs(peer, LINK_LOSS_DIAL_DELAY_MS))
+    this.#knownPeers.onLinkDown(peer)
     // Dial the peer's own addresses first, because a seed may have the same address.
     this.#seeds.onLinkDown(peer, DIAL_DELAY_MS)
-  }
-
-  #dialDelayMs(peer: NodeId, delayMs: number): number {
-    return compareNodeIds(this.self, peer) < 0 ? 0 : delayMs
   }
 
   #onBroadcast(message: Message): void {
     // Gossipsub already drops unsigned messages, but its types do not express this.
     if (message.topic !== this.#topic || message.type !== 'signed') return
     const author = message.from.toString() as NodeId
-    if (author === this.self || !this.#isAllowed(author)) return
-    if (this.#blocklist.isBlocked(author, performance.now())) return
+    if (author === this.self || !this.#gater.isAllowed(author)) return
+    if (this.#gater.blocklist.isBlocked(author, performance.now())) return
     if (message.data.byteLength > FRAME_BYTES_MAX) {
       this.#onFault({ type: 'oversize-frame', peer: author, bytes: message.data.byteLength })
       this.#notify((listener) => listener.onOversizedFrame?.(author))
@@ -582,12 +490,6 @@ class Libp2pAdapter implements Libp2pTransport {
       })
     }
   }
-}
-
-/** Gossipsub does not clear its timer when it stops, which would keep a finished process alive. */
-function stopHeartbeat(pubsub: unknown): void {
-  const { status } = pubsub as { readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout } }
-  clearTimeout(status?.heartbeatTimeout)
 }
 
 async function waitAtMost(timeoutMs: number, promise: Promise<unknown>): Promise<void> {

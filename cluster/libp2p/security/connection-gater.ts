@@ -1,10 +1,35 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { formatPeerAddress, isLoopback, type PeerAddress } from '../discovery/peer-address.ts'
 import type { OnFault } from '../fault.ts'
-import type { PeerBlocklist } from './peer-blocklist.ts'
+import { PeerBlocklist } from './peer-blocklist.ts'
 import { assertPreSharedKey } from './pre-shared-key.ts'
 
-/** Determines which peers may connect. */
+/** Determines which peers may connect and be heard. Each peer that it turns away is a fault. */
+export class ConnectionGater {
+  readonly blocklist = new PeerBlocklist()
+  readonly #allowed: ReadonlySet<NodeId> | undefined
+  readonly #onFault: OnFault
+
+  /** Without `allow`, all peers are allowed. */
+  constructor(self: NodeId, allow: readonly NodeId[] | undefined, onFault: OnFault) {
+    this.#allowed = allow && new Set([self, ...allow])
+    this.#onFault = onFault
+  }
+
+  isAllowed(peer: NodeId): boolean {
+    if (this.#allowed === undefined || this.#allowed.has(peer)) return true
+    this.#onFault({ type: 'not-allowed', peer })
+    return false
+  }
+
+  /** Whether a peer is allowed, and not blocked because of invalid frames. */
+  mayConnect(peer: NodeId): boolean {
+    if (!this.isAllowed(peer)) return false
+    if (!this.blocklist.isBlocked(peer, performance.now())) return true
+    this.#onFault({ type: 'distrusted', peer })
+    return false
+  }
+}
 
 /** Throws if any host could join: outside of loopback, a pre-shared key is required. */
 export function assertSecretConfigured(
@@ -34,26 +59,4 @@ export function listenError(thrown: unknown, listen: readonly PeerAddress[]): un
   return new Error(
     `peers cannot be listened for at ${addresses}: ${reasons.join('; ')}: choose another address`,
   )
-}
-
-/** Whether the allow list permits a peer. Without a list, all peers are permitted. */
-export function createAllowList(
-  self: NodeId,
-  allow: readonly NodeId[] | undefined,
-  onFault: OnFault,
-): (peer: NodeId) => boolean {
-  if (allow === undefined) return () => true
-  const allowed = new Set([self, ...allow])
-  return (peer) => {
-    if (allowed.has(peer)) return true
-    onFault({ type: 'not-allowed', peer })
-    return false
-  }
-}
-
-/** Whether a peer is not blocked because of invalid frames. */
-export function isNotBlocked(peer: NodeId, blocklist: PeerBlocklist, onFault: OnFault): boolean {
-  if (!blocklist.isBlocked(peer, performance.now())) return true
-  onFault({ type: 'distrusted', peer })
-  return false
 }
