@@ -7,7 +7,7 @@ import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import { usageOf } from '../limiter/key-usage.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import type { CountedCheck } from './pending-checks.ts'
+import type { CountedCheck } from './counted-check.ts'
 
 /** Handles the `Account` of a check: its billing day, and its question about the usage. */
 

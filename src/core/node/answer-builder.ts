@@ -14,6 +14,7 @@ import { overshootAmong } from '../limiter/overshoot/overshoot-limits.ts'
 import { DEFAULT_ON_PARTITION, type LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { type LimitShare, limitShare } from './limit-share.ts'
+import type { ModifierSource } from './modifier-source.ts'
 import { otherNodes } from './overshoot/caps.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
 
@@ -23,15 +24,18 @@ type AnswerConsistency = Pick<Answer, 'decidedBy' | 'consistency' | 'overshootBo
 export class AnswerBuilder {
   readonly #self: { readonly id: NodeId; readonly name: string }
   readonly #replica: Replica
+  readonly #modifiers: ModifierSource
   readonly #gossipIntervalMs: number
 
   constructor(
     self: { readonly id: NodeId; readonly name: string },
     replica: Replica,
+    modifiers: ModifierSource,
     gossipIntervalMs: number,
   ) {
     this.#self = self
     this.#replica = replica
+    this.#modifiers = modifiers
     this.#gossipIntervalMs = gossipIntervalMs
   }
 
@@ -47,21 +51,26 @@ export class AnswerBuilder {
     return this.#replica.membership.linkedPeers().length > 0 ? 'replica' : 'local'
   }
 
-  /** `share`: the share of the limit that the decision used. Undefined if another node decided. */
+  /**
+   * Also counts an admitted check as demand, which may determine this node's partition weight.
+   * `share`: the share of the limit that the decision used. Undefined if another node decided.
+   */
   build(
-    state: RuleState,
+    { action, state, cost, owner }: RemoteCheck,
     decision: Decision,
     decidedBy: DecidedBy,
-    owner: NodeId,
     nowMs: number,
     share?: LimitShare,
   ): Answer {
+    const isDemand = action === 'check' && cost > 0 && decision.type === 'allowed'
+    if (isDemand && state.rule.partitionWeights === 'demand')
+      this.#replica.weightTables.recordDemand()
     const policy = state.rule.limits[decision.limit] as LimitPolicy
     const amongMembers = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
     const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
     const consistency = this.#withOvershoot(ofFaults, state)
     const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
-    return {
+    const answer: Answer = {
       type: 'answer',
       allowed: decision.type === 'allowed',
       rule: state.rule.name,
@@ -79,6 +88,9 @@ export class AnswerBuilder {
       limitIndex: decision.limit,
       delayMs: isDelayed ? decision.delayMs : undefined,
     }
+    if (isDemand && state.hasPermits) Object.assign(answer, { permit: true })
+    const adapt = this.#modifiers.adaptationOf(state)
+    return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
 
   #consistency(

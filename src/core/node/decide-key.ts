@@ -3,18 +3,20 @@ import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import { admitDelayed } from '../limiter/fair/delayed-check.ts'
 import { type KeyHash, keyId } from '../limiter/key-hash.ts'
+import type { Limiter } from '../limiter/limiter.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { openAccount } from './account.ts'
 import type { Allotments } from './allotments/allotments.ts'
+import type { CountedCheck } from './counted-check.ts'
 import { adoptRefusal, recordDecision } from './fair/fair-share.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { adjustWithShare, decideWithShare, type LimitShare } from './limit-share.ts'
 import type { ModifierSource } from './modifier-source.ts'
 import type { Overshoot } from './overshoot/overshoot.ts'
-import type { CountedCheck } from './pending-checks.ts'
 
 /** The parts of a node that take part in a decision. */
-interface DecidingNode {
+export interface DecidingNode {
+  readonly limiter: Limiter
   readonly replica: Replica
   readonly heardRefusals: HeardRefusals
   readonly modifiers: ModifierSource

@@ -1,111 +1,130 @@
-import type { CheckModifiers, TraceContext } from '../../../cluster/message.ts'
-import type { Deadline, InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
+import type { CompletedCheck } from '../../../cluster/outbox.ts'
+import type { InFlightCheck } from '../../../cluster/routing/in-flight-check.ts'
 import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
-import type { Account } from '../../../crdt/account.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Receipt } from '../limiter/check.ts'
-import type { RemoteCheck } from './remote-decision-cache.ts'
+import type { Answer } from '../limiter/check.ts'
+import type { Decision } from '../limiter/decision.ts'
+import { asksForUsage, usageInReply, withUsage } from './account.ts'
+import { type AnswerBuilder, inRegionBy } from './answer-builder.ts'
+import { type CountedCheck, recordDecider, toInFlightCheck } from './counted-check.ts'
+import { isOwnDecision } from './decide-in-flight.ts'
+import type { DecidingNode } from './decide-key.ts'
+import { fromForwardedDecision } from './forwarded-decision.ts'
+import type { RemoteDecisionCache } from './remote-decision-cache.ts'
 
-/** A check after its rule was looked up and its key was hashed. */
-export interface CountedCheck extends RemoteCheck {
-  readonly ageMs: number | undefined
-  readonly isSettlement: true | undefined
-  readonly receipt: Receipt | undefined
-  /** They may equal those of the counter here, and differ from them at a node with other rules. */
-  readonly hasOwnLimits: boolean
-  readonly askedMs: number
-  /** Undefined if the client has no timeout. */
-  readonly deadline: Deadline | undefined
-  /** Undefined if the check is not traced. */
-  readonly trace: TraceContext | undefined
-  readonly modifiers: CheckModifiers | undefined
-  readonly account: Account | undefined
-  readonly atLimitForMs: number | undefined
-  readonly waitedMs?: number
+/** The check was forwarded. A later `drain` returns its answer with this id. */
+export interface PendingAnswer {
+  readonly type: 'pending'
+  readonly id: number
 }
 
-/** No spread: copying an object and adding properties takes V8 some microseconds. */
-export function toInFlightCheck(
-  id: number,
-  {
-    state,
-    key,
-    action,
-    cost,
-    ageMs,
-    isSettlement,
-    trace,
-    modifiers,
-    account,
-    atLimitForMs,
-    deadline,
-    receipt,
-  }: CountedCheck,
-  leaseTokens: number | undefined,
-  triedNodes: readonly NodeId[],
-  inRegion: InFlightCheck['inRegion'],
-): InFlightCheck {
-  return {
-    rule: state.rule.name,
-    hashHi: key.hi,
-    hashLo: key.lo,
-    id,
-    action,
-    cost,
-    ageMs,
-    isSettlement,
-    hops: 0,
-    isForHolder: undefined,
-    requestedLeaseTokens: leaseTokens,
-    trace,
-    modifiers,
-    account,
-    atLimitForMs,
-    waitedMs: state.isFair && action === 'check' ? 0 : undefined,
-    forwardedBy: undefined,
-    triedNodes,
-    deadline,
-    inRegion,
-    expiresMs: undefined,
-    undoesOwnCheck: action === 'undo' && receipt !== undefined,
-    mayBeDecided: false,
-  }
+/** The answer for the `PendingAnswer` with this id. */
+export interface LateAnswer {
+  readonly id: number
+  readonly answer: Answer
 }
 
-/** Fills in the receipt of a check. */
-export function recordDecider({ action, receipt, owner }: CountedCheck, decider: NodeId): void {
-  if (receipt !== undefined && action === 'check' && decider !== owner) receipt.fallback = decider
-}
-
-/** The part of a client's timeout that is reserved for sending the answer, and its maximum. */
-const RETURN_SHARE = 0.4
-const RETURN_MS_MAX = 20
-
-/**
- * When to answer a client that waits for `timeoutMs`: after 12 ms for Envoy, whose default is
- * 20 ms.
- */
-export function answerDeadline(timeoutMs: number, nowMs: number): Deadline {
-  const returnMs = Math.min(RETURN_MS_MAX, timeoutMs * RETURN_SHARE)
-  return { atMs: nowMs + timeoutMs - returnMs, isAnswered: false }
-}
-
-/** Clients' checks that wait for the decision of another node. */
+/** Forwards checks of this node's clients, and answers them when their decisions come back. */
 export class PendingChecks {
-  readonly #checks = new InFlightTable<CountedCheck>()
   /** No check has an earlier deadline. */
   nextDeadlineMs = Number.POSITIVE_INFINITY
+  readonly #node: DecidingNode
+  readonly #remoteDecisions: RemoteDecisionCache
+  readonly #answerBuilder: AnswerBuilder
+  readonly #checks = new InFlightTable<CountedCheck>()
+  #lastId = 0
 
-  add(id: number, check: CountedCheck): void {
+  constructor(
+    node: DecidingNode,
+    remoteDecisions: RemoteDecisionCache,
+    answerBuilder: AnswerBuilder,
+  ) {
+    this.#node = node
+    this.#remoteDecisions = remoteDecisions
+    this.#answerBuilder = answerBuilder
+  }
+
+  forward(
+    route: NodeId | 'wait',
+    check: CountedCheck,
+    triedNodes: readonly NodeId[],
+    inRegion?: InFlightCheck['inRegion'],
+  ): PendingAnswer {
+    const { replica, overshoot } = this.#node
+    const id = ++this.#lastId
+    const leaseTokens = asksForUsage(check)
+      ? undefined
+      : this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
+    const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
+    const peer = route === 'wait' ? check.owner : route
+    if (check.hasOwnLimits || replica.peerMetadata.lacksCounter(peer, inFlight.rule))
+      Object.assign(inFlight, { rule: check.state.nameWithLimits() })
+    replica.forward(route, inFlight, check.askedMs)
     this.#checks.add(id, check)
     if (check.deadline !== undefined && check.deadline.atMs < this.nextDeadlineMs)
       this.nextDeadlineMs = check.deadline.atMs
+    overshoot.onForward(check)
+    return { type: 'pending', id }
   }
 
-  take(id: number): CountedCheck | undefined {
-    const check = this.#checks.take(id)
-    if (this.#checks.size === 0) this.nextDeadlineMs = Number.POSITIVE_INFINITY
-    return check
+  /** Turns the decisions that have come back into answers. */
+  complete(completed: readonly CompletedCheck[], nowMs: number): LateAnswer[] {
+    const answers: LateAnswer[] = []
+    for (const outcome of completed) {
+      const { id } = outcome
+      const pending = this.#checks.take(id)
+      if (this.#checks.size === 0) this.nextDeadlineMs = Number.POSITIVE_INFINITY
+      if (pending === undefined) continue
+      this.#node.overshoot.onAnswer(pending, outcome.decidedByNode, nowMs)
+      const answer = this.#completeCheck(pending, outcome, nowMs)
+      const usage =
+        pending.account && usageInReply(this.#node.replica, pending, outcome.decision.usage, nowMs)
+      answers.push({ id, answer: withUsage(answer, pending.state, usage) })
+    }
+    return answers
+  }
+
+  #completeCheck(pending: CountedCheck, completed: CompletedCheck, nowMs: number): Answer {
+    const { decision: forwarded, decidedByNode, isInRegion } = completed
+    const decision = fromForwardedDecision(forwarded, pending.state.rule.limits)
+    // The tokens of an allotment return to the owner.
+    if (!isInRegion || pending.state.isPerRegion) recordDecider(pending, decidedByNode)
+    // Nothing is cached from a holder: it has to see every check to measure its region's demand.
+    if (isInRegion)
+      return this.#answerBuilder.build(pending, decision, inRegionBy(decidedByNode, pending), nowMs)
+
+    const check = this.#withActualOwner(pending, completed)
+    const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, check.owner)
+    const share = isOwnDecision(forwarded) ? forwarded.share : undefined
+    const answer = this.#answerBuilder.build(check, decision, decidedBy, nowMs, share)
+    this.#learnFromDecision(check, decision, answer.weight, nowMs)
+    if (forwarded.lease !== undefined && decidedByNode === check.owner)
+      this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
+    return answer
+  }
+
+  /** Corrects the owner that this node assumed when the check arrived. */
+  #withActualOwner(check: CountedCheck, { decision, decidedByNode }: CompletedCheck): CountedCheck {
+    if (isOwnDecision(decision)) return { ...check, owner: decision.owner }
+    // A joining node knows no ring at first, and takes itself for the owner. It holds the check
+    // until it knows the ring, and then asks the real owner.
+    const { self, placement } = this.#node.replica.membership
+    const wasHeld = check.owner === self.id && decidedByNode !== self.id
+    const owner = wasHeld ? placement.owner(check.key.hi) : undefined
+    return owner === undefined ? check : { ...check, owner }
+  }
+
+  /** Keeps what a decision says about the next checks of its key. */
+  #learnFromDecision(check: CountedCheck, decision: Decision, weight: number, nowMs: number): void {
+    const { action, state, key, modifiers, askedMs } = check
+    if (action !== 'check') {
+      this.#remoteDecisions.onAdjusted(check, decision, nowMs)
+    } else if (modifiers !== undefined) {
+      // A refusal is not cached: a check with another priority or waiting time may be allowed.
+      this.#node.modifiers.repeatLastSlot(key, nowMs)
+    } else if (!this.#node.allotments.isForRegion(state, check)) {
+      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs, weight < 1)
+    }
   }
 
   /** Removes the checks that must be answered now. */

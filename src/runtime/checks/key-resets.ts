@@ -1,7 +1,7 @@
 import { RESET_RULE } from '../../core/limiter/adjustments/settlement.ts'
 import type { Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import type { KeyHash } from '../../core/limiter/key-hash.ts'
-import { answerDeadline } from '../../core/node/pending-checks.ts'
+import { answerDeadline } from '../../core/node/counted-check.ts'
 import type { BackendResult } from '../../rules/evaluation/backend.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import type { Driver } from '../driver.ts'
