@@ -81,8 +81,8 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a report that reaches a former owner is dropped',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot-sync.ts',
-        find: 'else this.#unrouted.push(admission)',
+        file: 'src/core/node/overshoot/report-router.ts',
+        find: 'else this.unrouted.push(admission)',
         replace: 'else this.held.release(admission)',
       },
     ],
@@ -93,7 +93,7 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a node that leaves drops the reports that it has not sent',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        file: 'src/core/node/overshoot/report-router.ts',
         find: 'const { hi } = admission.key',
         replace: "if (self.state === 'left') continue\nconst { hi } = admission.key",
       },
@@ -191,8 +191,8 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a new owner gets neither the pauses nor the debt of a bucket',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot-sync.ts',
-        find: 'this.#peerOf(to)?.addHistory(history)',
+        file: 'src/core/node/overshoot/history-router.ts',
+        find: 'this.#peers.linkedPeer(to)?.addHistory(history)',
         replace: '',
       },
     ],

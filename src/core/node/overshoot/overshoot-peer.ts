@@ -15,6 +15,7 @@ import {
   FRAME_PAUSE_NUMBERS_MAX,
   FRAME_REPORTS_MAX,
 } from '../../../../cluster/wire/resource-limits.ts'
+import type { NodeId } from '../../../../crdt/node-id.ts'
 import { keyId } from '../../limiter/key-hash.ts'
 import type { Epochs } from './epochs.ts'
 import { type Listing, NEAR_KEYS_MAX, type NearKeys } from './near-keys.ts'
@@ -25,6 +26,16 @@ export type OwnState = Pick<
   OvershootSyncMessage,
   'incarnation' | 'terms' | 'epoch' | 'stage' | 'extent'
 >
+
+/** The exchanges of a node with all its peers. */
+export interface OvershootPeers {
+  /** Undefined unless the exchange has begun. */
+  peer(id: NodeId): OvershootPeer | undefined
+  /** Begins the exchange if needed. Undefined if the member cannot get messages. */
+  linkedPeer(id: NodeId): OvershootPeer | undefined
+  /** The next message to this peer waits for no carrier. */
+  hurry(id: NodeId): void
+}
 
 /** Epochs are numbered from 1. */
 const NO_EPOCH = 0
