@@ -57,11 +57,11 @@ interface LocalModeSource {
 /** The tables of a rule, if there are several. */
 export interface KeyTables {
   /**
-   * The limits of the key are those of `store` from now on. Called before this node decides a check
-   * of the key. Returns the store that decides it: `store`, or one that also has a history.
+   * Moves the key to the limits of `store`, unless it has them already. Called before this node decides
+   * a check of the key. Returns the store that decides it: `store`, or one that also has a history.
    */
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore
-  /** The store that `claim` would return, if this node decides the key by these limits already. */
+  /** Changes nothing. The store that `claim` would return, if the key has these limits already. */
   presentStore(store: KeyStore, key: KeyHash): KeyStore | undefined
   /** The store by which this node decides the key at present, whatever its limits are. */
   storeOf(key: KeyHash): KeyStore | undefined

@@ -326,15 +326,26 @@ export class RuleTables implements KeyTables {
   }
 
   claim(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
-    const present = this.presentStore(store, key) ?? this.#findVariant(store, key)
+    const present = this.presentStore(store, key) ?? this.#relistVariant(store, key)
     if (present !== undefined) return present
+    return this.#moveKey(store, key, nowMs)
+  }
+
+  /** This node does not decide the key by the limits of `store` yet. Returns the store that does from now on. */
+  #moveKey(store: KeyStore, key: KeyHash, nowMs: number): KeyStore {
+    // 1. Copy its counts out of replaced tables, where the next steps would not see them.
     this.completeCopy(key, nowMs)
-    const target = this.#withHistory(store, this.otherRows(store, key), nowMs)
+    // 2. Choose its table. What it has used in other tables may need histories.
+    const histories = this.#neededHistories(store, this.otherRows(store, key), nowMs)
+    const target = histories.length === 0 ? store : this.#variantWith(store, histories)
+    // 3. Bring the counts that it has there into the order of the new limits.
     const row = target.table.find(key.hi, key.lo)
     reorderKey(target, row, target.roles, nowMs)
+    // 4. Convert its use under other limits. Without such use, it only gets the new ones.
     const others = this.otherRows(target, key)
-    const isActing = row !== NO_ROW && target.table.hasFlag(row, ACTING)
-    if (others.length > 0 || isActing) changeLimitsOfKey(target, key, others, nowMs)
+    const hadOtherLimits =
+      others.length > 0 || (row !== NO_ROW && target.table.hasFlag(row, ACTING))
+    if (hadOtherLimits) changeLimitsOfKey(target, key, others, nowMs)
     else if (row !== NO_ROW) target.assignKey(row)
     return target
   }
@@ -347,10 +358,10 @@ export class RuleTables implements KeyTables {
   }
 
   /**
-   * The variant of `store` with histories that decides the key, if a reload has cleared the list of
-   * variants. A second claim would lose the use that the key's former tables have forgotten since.
+   * A reload clears the list of variants. If one of them still decides the key, this lists it again and
+   * returns it. Moving the key once more would lose the use that its former tables have forgotten since.
    */
-  #findVariant(store: KeyStore, key: KeyHash): KeyStore | undefined {
+  #relistVariant(store: KeyStore, key: KeyHash): KeyStore | undefined {
     const acting = this.own.isLocalMode ? undefined : this.storeOf(key)
     if (acting === undefined || !addsHistories(acting.limits, store.limits)) return undefined
     const known = this.#storesWithHistory.get(store) ?? []
@@ -359,16 +370,16 @@ export class RuleTables implements KeyTables {
   }
 
   /**
-   * Returns `store`, or a variant of it with histories. The key needs these if it has used tokens
-   * under other limits that remember for longer or in shorter slices. Those limits may apply again,
-   * and must then know what was used meanwhile. The same holds for the rates of other plans.
+   * The limits for which a key needs a history beside `store`: those under which it has used tokens,
+   * if they remember for longer or in shorter slices. They may apply again, and must then know what
+   * was used meanwhile. The same holds for the rates of other plans.
    */
-  #withHistory(store: KeyStore, others: readonly TableRow[], nowMs: number): KeyStore {
-    if (this.own.isLocalMode) return store
+  #neededHistories(store: KeyStore, others: readonly TableRow[], nowMs: number): readonly Limit[] {
+    if (this.own.isLocalMode) return NO_LIMITS
     const former = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
     const formerLimits = former.map(({ limit }) => limit)
     const longest = longestOf([...formerLimits, ...others.flatMap((other) => other.store.limits)])
-    if (longest === undefined && this.#ratesOfPlans.length === 0) return store
+    if (longest === undefined && this.#ratesOfPlans.length === 0) return NO_LIMITS
     const inUse = this.#stores.filter(({ table }) => table.keyCount > 0).length
     const usedLimits = others
       .filter((other) => !this.#isFormer(other.store))
@@ -378,8 +389,12 @@ export class RuleTables implements KeyTables {
       (limit) => !knowUseFor(store.limits, limit),
     )
     if (longest !== undefined && forgetTooSoon(store.limits, longest)) returning.push(longest)
-    if (returning.length === 0) return store
-    const limits = limitsWithHistories(store.limits, returning, this.#options.gossipIntervalMs)
+    return returning
+  }
+
+  /** The variant of `store` that also has these histories. `store` itself if there are too many tables. */
+  #variantWith(store: KeyStore, histories: readonly Limit[]): KeyStore {
+    const limits = limitsWithHistories(store.limits, histories, this.#options.gossipIntervalMs)
     const known = this.#storesWithHistory.get(store) ?? []
     const table = this.#tableFor(limits, 'history')
     const same = known.find((other) => other.table === table?.store.table)
@@ -503,6 +518,8 @@ export class RuleTables implements KeyTables {
     for (const { rule } of this.#shared.values()) yield* rule.limits
   }
 }
+
+const NO_LIMITS: readonly Limit[] = []
 
 interface FormerLimit {
   readonly limit: Limit
