@@ -15,36 +15,7 @@ export interface ReplicatedState {
   readonly dirtyKeys: number
   /** A number that changes whenever this node writes a count of its own. */
   readonly ownWrites: number
-  /**
-   * Takes this node's own counts of the dirty keys, oldest first and at most `keysMax`, from the
-   * slice of `sinceMs` on, in messages that each fit into a frame.
-   */
-  takeDelta(sinceMs: number, nowMs: number, keysMax?: number): Counts[]
-  /**
-   * Like `takeDelta`, for the keys that caused `flushRequested`. They do not cause it again until
-   * they have more admissions. Their counts stay in the next delta.
-   */
-  urgentDelta(sinceMs: number, nowMs: number, keysMax: number): Counts[]
-  /**
-   * Like `takeDelta`, but each recipient gets only the counts of its keys. This node itself gets
-   * none. If `defers` says that a recipient gets a key later, the key is set aside, unless it is urgent.
-   */
-  takeDeltaByRecipient(
-    recipientsOf: (hashHi: number) => readonly Recipient[],
-    sinceMs: number,
-    nowMs: number,
-    keysMax?: number,
-    defers?: (hashHi: number, recipient: Recipient) => boolean,
-  ): ReadonlyMap<Recipient, readonly Counts[]>
-  /** The keys that were set aside are the oldest dirty keys again. */
-  resumeDeferred(): void
-  /** The same for the keys that caused `flushRequested`. The next delta does not repeat them. */
-  takeUrgentDeltaByRecipient(
-    recipientsOf: (hashHi: number) => readonly Recipient[],
-    sinceMs: number,
-    nowMs: number,
-    keysMax: number,
-  ): ReadonlyMap<Recipient, readonly Counts[]>
+  readonly deltas: DeltaState
   /**
    * The part of the state that every node decides locally and sends to the others in sync messages.
    */
@@ -150,6 +121,40 @@ export interface ReplicatedState {
   }
   /** Removes expired entries. Checks at most `rowsMax` rows. */
   sweep(rowsMax: number, nowMs: number, reachesAll?: boolean, share?: number): void
+}
+
+/** The counts that this node has written and not gossiped yet. */
+export interface DeltaState {
+  /**
+   * Takes this node's own counts of the dirty keys, oldest first and at most `keysMax`, from the
+   * slice of `sinceMs` on, in messages that each fit into a frame.
+   */
+  take(sinceMs: number, nowMs: number, keysMax?: number): Counts[]
+  /**
+   * Like `take`, for the keys that caused `flushRequested`. They do not cause it again until
+   * they have more admissions. Their counts stay in the next delta.
+   */
+  takeUrgent(sinceMs: number, nowMs: number, keysMax: number): Counts[]
+  /**
+   * Like `take`, but each recipient gets only the counts of its keys. This node itself gets
+   * none. If `defers` says that a recipient gets a key later, the key is set aside, unless it is urgent.
+   */
+  takeByRecipient(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    keysMax?: number,
+    defers?: (hashHi: number, recipient: Recipient) => boolean,
+  ): ReadonlyMap<Recipient, readonly Counts[]>
+  /** The keys that were set aside are the oldest dirty keys again. */
+  resumeDeferred(): void
+  /** Like `takeByRecipient`, for the keys that caused `flushRequested`. The next delta does not repeat them. */
+  takeUrgentByRecipient(
+    recipientsOf: (hashHi: number) => readonly Recipient[],
+    sinceMs: number,
+    nowMs: number,
+    keysMax: number,
+  ): ReadonlyMap<Recipient, readonly Counts[]>
 }
 
 /**

@@ -83,14 +83,14 @@ export class GossipSchedule {
   /** The counts to gossip now, in messages that each fit into a frame. */
   takeDelta(nowMs: number): Counts[] {
     this.#advance(nowMs)
-    const delta = this.#state.takeDelta(this.#deltaSinceMs, nowMs, DELTA_KEYS_PER_TICK)
+    const delta = this.#state.deltas.take(this.#deltaSinceMs, nowMs, DELTA_KEYS_PER_TICK)
     this.#endPart(delta.length > 0)
     return delta
   }
 
   /** The counts that must be sent before the next round. The next round contains them, too. */
   takeUrgentDelta(nowMs: number): Counts[] {
-    const urgent = this.#state.urgentDelta(this.#previousRoundMs, nowMs, DELTA_KEYS_PER_TICK)
+    const urgent = this.#state.deltas.takeUrgent(this.#previousRoundMs, nowMs, DELTA_KEYS_PER_TICK)
     if (!this.#state.flushRequested) this.#lastFlushMs = nowMs
     return urgent
   }
@@ -102,7 +102,7 @@ export class GossipSchedule {
     defers?: (hashHi: number, recipient: Recipient) => boolean,
   ): CountsByRecipient {
     this.#advance(nowMs)
-    const delta = this.#state.takeDeltaByRecipient(
+    const delta = this.#state.deltas.takeByRecipient(
       recipientsOf,
       this.#deltaSinceMs,
       nowMs,
@@ -115,7 +115,7 @@ export class GossipSchedule {
 
   /** The counts that must be sent before the next round, which does not repeat them. */
   takeUrgentDeltaByRecipient(recipientsOf: RecipientsOf, nowMs: number): CountsByRecipient {
-    const urgent = this.#state.takeUrgentDeltaByRecipient(
+    const urgent = this.#state.deltas.takeUrgentByRecipient(
       recipientsOf,
       this.#previousRoundMs,
       nowMs,
@@ -127,13 +127,13 @@ export class GossipSchedule {
 
   /** Everything that has not been sent yet, in one go, before this node leaves. */
   takeFinalDelta(nowMs: number): Counts[] {
-    this.#state.resumeDeferred()
-    return this.#state.takeDelta(this.#dirtySinceMs, nowMs)
+    this.#state.deltas.resumeDeferred()
+    return this.#state.deltas.take(this.#dirtySinceMs, nowMs)
   }
 
   takeFinalDeltaByRecipient(recipientsOf: RecipientsOf, nowMs: number): CountsByRecipient {
-    this.#state.resumeDeferred()
-    return this.#state.takeDeltaByRecipient(recipientsOf, this.#dirtySinceMs, nowMs)
+    this.#state.deltas.resumeDeferred()
+    return this.#state.deltas.takeByRecipient(recipientsOf, this.#dirtySinceMs, nowMs)
   }
 
   get #dirtySinceMs(): number {
@@ -142,7 +142,7 @@ export class GossipSchedule {
 
   #advance(nowMs: number): void {
     if (this.isGossipDue(nowMs)) this.#nextGossipMs = nowMs + this.#jitteredIntervalMs()
-    if (!this.isRoundInProgress) this.#state.resumeDeferred()
+    if (!this.isRoundInProgress) this.#state.deltas.resumeDeferred()
     if (!this.isRoundInProgress && this.#state.dirtyKeys > 0) this.#startRound(nowMs)
     this.#remainingKeys = Math.max(0, this.#remainingKeys - DELTA_KEYS_PER_TICK)
   }

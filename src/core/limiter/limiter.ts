@@ -19,7 +19,14 @@ import { ActorTable } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW } from './store/key-table.ts'
 import { RemovedTables } from './store/removed-tables.ts'
-import { type CountsAuthor, CountsWriter, creditRowsFirst } from './sync/counts-writer.ts'
+import {
+  type CountsAuthor,
+  CountsWriter,
+  creditRowsFirst,
+  type NewWriter,
+  writeByRecipient,
+} from './sync/counts-writer.ts'
+import { Deltas } from './sync/deltas.ts'
 import {
   differingBuckets,
   hasEqualTable,
@@ -34,7 +41,7 @@ import {
   type KeyExport,
   LevelsWriter,
 } from './sync/levels-transfer.ts'
-import { LocalModeRules, type WriteOwnCounts } from './sync/local-mode-rules.ts'
+import { LocalModeRules } from './sync/local-mode-rules.ts'
 import { CountsMerger, type OnCredit, type OnUse } from './sync/merge-counts.ts'
 import {
   type EntryFilter,
@@ -69,8 +76,6 @@ export interface LimiterOptions extends RuleStateOptions {
 /** A smaller share of a table would save no time. */
 const SWEEP_ROWS_MIN = 128
 
-type VisitKey = (store: KeyStore, key: number) => void
-
 /**
  * All rules of one node, and the replicated counts of their keys. The limiter decides every check
  * that it gets; it does not know which node owns a key.
@@ -91,9 +96,12 @@ export class Limiter {
   readonly #countsMerger: CountsMerger
   readonly #options: LimiterOptions
   readonly #findStore = (name: string) => this.#tables.get(name)?.store
+  readonly #newWriter: NewWriter = (nowMs) => new CountsWriter(this.actors, this.#options, nowMs)
   #sweepCount = 0
   /** Whether a table may request a flush. It saves reading all tables after each check. */
   #mayRequestFlush = false
+  /** The counts to gossip. */
+  readonly deltas: Deltas
   /** The rules that every node decides locally, and the counts to sync for them. */
   readonly localMode: LocalModeRules
   /** The table of `SLOTS_RULE`, if this is one of the rules. */
@@ -106,10 +114,12 @@ export class Limiter {
     this.#options = options
     for (const rule of rules) this.#rules.set(rule.name, this.#createTables(rule))
     this.#listTables()
-    this.localMode = new LocalModeRules(
-      () => this.#localModeStates,
-      (nowMs, writeCounts) => this.#collectCounts(nowMs, writeCounts),
-    )
+    this.deltas = new Deltas(self.node, this.#newWriter, {
+      present: () => this.#ruleStates,
+      former: () => this.#formerStates,
+      isInternal: (name) => this.#rules.get(name)?.own.rule.isInternal === true,
+    })
+    this.localMode = new LocalModeRules(() => this.#localModeStates, this.#newWriter)
     this.#countsMerger = new CountsMerger(
       this.actors,
       (block) => this.#tableForCounts(block),
@@ -232,115 +242,6 @@ export class Limiter {
   }
 
   /**
-   * Takes this node's own counts of the keys with unsent admissions, oldest first, from the slice
-   * of `sinceMs` on.
-   */
-  takeDelta(sinceMs: number, nowMs: number, keysMax = Number.POSITIVE_INFINITY): Counts[] {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    this.#takeDirtyKeys(keysMax, (store, key) => writer.addOwnRows(store, key, sinceMs))
-    return writer.finish()
-  }
-
-  /**
-   * Own counts of the keys that have requested an early flush. They are not taken: the next delta
-   * contains them again.
-   */
-  urgentDelta(sinceMs: number, nowMs: number, keysMax: number): Counts[] {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    this.#takeUrgentKeys(keysMax, (store, key) => writer.addOwnRows(store, key, sinceMs))
-    return writer.finish()
-  }
-
-  /** Like `takeDelta`, but each recipient gets only the counts of its keys. */
-  takeDeltaByRecipient<Recipient extends string>(
-    recipientsOf: (hashHi: number) => readonly Recipient[],
-    sinceMs: number,
-    nowMs: number,
-    keysMax = Number.POSITIVE_INFINITY,
-    defers?: (hashHi: number, recipient: Recipient) => boolean,
-  ): Map<Recipient, Counts[]> {
-    const self: string = this.actors.self.node
-    return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
-      this.#takeDirtyKeys(keysMax, (store, key) => {
-        const { dirtyKeys, table, tableName } = store
-        const hi = table.hi(key)
-        // Weir's own rules record resets and slots, whose urgency no burst describes.
-        const mayWait = !dirtyKeys.isUrgent(key) && !this.#rules.get(tableName)?.own.rule.isInternal
-        const [recipients, earlier] = [recipientsOf(hi), dirtyKeys.servedReplicas(key)]
-        const served = recipients.filter((recipient) => {
-          if (recipient === self || earlier.includes(recipient)) return true
-          if (mayWait && defers?.(hi, recipient)) return false
-          writerOf(recipient).addOwnRows(store, key, sinceMs)
-          return true
-        })
-        if (served.length < recipients.length) dirtyKeys.defer(key, served, sinceMs)
-      })
-    })
-  }
-
-  /** See `ReplicatedState.resumeDeferred`. */
-  resumeDeferred(): void {
-    for (const { store } of this.tables) store.dirtyKeys.resume()
-  }
-
-  /** Like `takeDeltaByRecipient`, for the keys that have requested an early flush. */
-  takeUrgentDeltaByRecipient<Recipient extends string>(
-    recipientsOf: (hashHi: number) => readonly Recipient[],
-    sinceMs: number,
-    nowMs: number,
-    keysMax: number,
-  ): Map<Recipient, Counts[]> {
-    const self: string = this.actors.self.node
-    return this.#collectByRecipient<Recipient>(nowMs, (writerOf) => {
-      this.#takeUrgentKeys(keysMax, (store, key) => {
-        store.dirtyKeys.markSent(key)
-        for (const recipient of recipientsOf(store.table.hi(key))) {
-          if (recipient !== self) writerOf(recipient).addOwnRows(store, key, sinceMs)
-        }
-      })
-    })
-  }
-
-  #collectByRecipient<Recipient>(
-    nowMs: number,
-    write: (writerOf: (recipient: Recipient) => CountsWriter) => void,
-  ): Map<Recipient, Counts[]> {
-    const writers = new Map<Recipient, CountsWriter>()
-    write((recipient) => {
-      const writer = writers.get(recipient) ?? new CountsWriter(this.actors, this.#options, nowMs)
-      writers.set(recipient, writer)
-      return writer
-    })
-    return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
-  }
-
-  #takeUrgentKeys(keysMax: number, visit: VisitKey): void {
-    let left = keysMax
-    for (const { store } of this.#ruleStates) {
-      const keys = store.dirtyKeys.takeFlushRequests(left)
-      for (const key of keys) visit(store, key)
-      left -= keys.length
-    }
-  }
-
-  /** Takes the keys with unsent admissions, oldest first. They count as sent from now on. */
-  #takeDirtyKeys(keysMax: number, visit: VisitKey): void {
-    let left = keysMax
-    for (const { store } of [...this.#formerStates, ...this.#ruleStates]) {
-      const waiting = store.dirtyKeys.size
-      for (const key of store.dirtyKeys.take(left)) visit(store, key)
-      left -= Math.min(left, waiting)
-    }
-  }
-
-  /** Own counts of some keys, in messages that each fit into a frame. */
-  #collectCounts(nowMs: number, writeCounts: (write: WriteOwnCounts) => void): Counts[] {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
-    writeCounts(({ store }, key, sinceMs) => writer.addOwnRows(store, key, sinceMs))
-    return writer.finish()
-  }
-
-  /**
    * What the next owners of keys may lack: own counts of the keys in use, and their exact levels, in
    * messages that each fit into a frame. The counts are not taken: the next delta contains them again.
    */
@@ -351,7 +252,7 @@ export class Limiter {
   ): Map<NodeId, KeyExport> {
     const { levelNumbersMax, rulesMax } = this.#options
     const levels = new Map<NodeId, LevelsWriter>()
-    const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
+    const counts = writeByRecipient<NodeId>(this.#newWriter, nowMs, (writerOf) => {
       for (const { store } of this.#ruleStates) {
         const state = this.rule(ruleOfSharedTable(store.tableName) ?? store.tableName)
         for (const [key, owner] of keysToTransfer(store, ownerOf, withLevels, nowMs)) {
@@ -399,7 +300,7 @@ export class Limiter {
    * counts does get them.
    */
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const writer = this.#newWriter(nowMs)
     const slots = this.slots?.table.keyCount ? this.slots : undefined
     for (const key of keys) {
       const state = this.rule(key.rule)
@@ -423,7 +324,7 @@ export class Limiter {
 
   /** Own counts of these keys from the slice of `sinceMs` on, in messages that each fit into a frame. */
   ownCountsSince(keys: readonly KeyRef[], sinceMs: number, nowMs: number): Counts[] {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const writer = this.#newWriter(nowMs)
     for (const { rule, hashHi, hashLo } of keys) {
       for (const store of this.#rules.get(ruleOfLimitsName(rule))?.stores ?? []) {
         const row = store.table.find(hashHi, hashLo)
@@ -435,7 +336,7 @@ export class Limiter {
 
   /** The counts of all actors for these keys, in messages that each fit into a frame. */
   countsOfRows(keys: readonly TableRow[], nowMs: number): Counts[] {
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const writer = this.#newWriter(nowMs)
     for (const { store, row: key } of keys) writer.addRows(store, creditRowsFirst(store, key))
     return writer.finish()
   }
@@ -481,10 +382,7 @@ export class Limiter {
     return states.flatMap(({ store }) => runningDigests(store, untilMs, nowMs))
   }
 
-  /**
-   * Adds this node's entries to the digests that `digestsOf` selects. Reads at most `rowsMax` rows.
-   * With `isHeld`, this node also stops deciding the keys that it does not hold.
-   */
+  /** See `ReplicatedState.scanDigests`. */
   scanDigests(
     digestsOf: FindDigests,
     cursor: ScanCursor,
@@ -559,7 +457,7 @@ export class Limiter {
   ): ReturnType<typeof nextRepairBatch> {
     if (this.#continueCopies(rowsMax, nowMs)) return { counts: [], next: cursor }
     const request = { buckets, cursor, rowsMax, numbersMax: this.#options.numbersMax / 2, filter }
-    const writer = new CountsWriter(this.actors, this.#options, nowMs)
+    const writer = this.#newWriter(nowMs)
     return nextRepairBatch(request, { findStore: this.#findStore, actors: this.actors }, writer)
   }
 
@@ -574,7 +472,7 @@ export class Limiter {
     let next: ScanCursor | undefined
     const stores = () =>
       this.tables.map(({ store }) => store).sort((a, b) => retentionMs(b) - retentionMs(a))
-    const counts = this.#collectByRecipient<NodeId>(nowMs, (writerOf) => {
+    const counts = writeByRecipient<NodeId>(this.#newWriter, nowMs, (writerOf) => {
       next = visitSlowLimitsFirst(stores, cursor, rowsMax, (store, key) => {
         for (const recipient of recipientsOf(store.table.hi(key))) {
           writerOf(recipient).addRows(store, creditRowsFirst(store, key))

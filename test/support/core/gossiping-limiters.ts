@@ -133,7 +133,7 @@ export class GossipingLimiters {
     const author = this.limiters[at] as Limiter
     const sinceMs = this.#toldMs[at] as number
     this.#toldMs[at] = this.nowMs
-    for (const counts of author.takeDelta(sinceMs, this.nowMs)) {
+    for (const counts of author.deltas.take(sinceMs, this.nowMs)) {
       for (let to = 0; to < this.limiters.length; to++) {
         if (to !== at) this.#frames.push({ to, author: author.actors.self.node, counts })
       }

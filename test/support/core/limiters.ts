@@ -80,7 +80,7 @@ export function takeAll(limiter: Limiter, share?: PartitionLimit): number {
 
 /** Sends all counts of a limiter that are not older than its last delta. */
 export function sendCounts(from: Limiter, to: Limiter, atMs = NOW_MS): void {
-  for (const counts of from.takeDelta(0, atMs)) {
+  for (const counts of from.deltas.take(0, atMs)) {
     const result = to.merge(counts, from.actors.self.node, atMs)
     if (result.violations + result.foreign > 0) throw new Error(JSON.stringify(result))
   }

@@ -29,6 +29,23 @@ export interface CountsMessageBounds {
   readonly rulesMax: number
 }
 
+export type NewWriter = (nowMs: number) => CountsWriter
+
+/** The messages that `write` adds for each recipient. */
+export function writeByRecipient<Recipient>(
+  newWriter: NewWriter,
+  nowMs: number,
+  write: (writerOf: (recipient: Recipient) => CountsWriter) => void,
+): Map<Recipient, Counts[]> {
+  const writers = new Map<Recipient, CountsWriter>()
+  write((recipient) => {
+    const writer = writers.get(recipient) ?? newWriter(nowMs)
+    writers.set(recipient, writer)
+    return writer
+  })
+  return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
+}
+
 /**
  * Collects rows into counts messages of bounded size. Each message has its own numbering of actors.
  */

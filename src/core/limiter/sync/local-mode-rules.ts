@@ -1,22 +1,17 @@
 import type { Counts } from '../../../../crdt/counts.ts'
 import type { RuleState } from '../tables/rule-state.ts'
-
-/** Writes this node's own counts of a key, from the slice of `sinceMs` on. */
-export type WriteOwnCounts = (state: RuleState, key: number, sinceMs: number) => void
+import type { NewWriter } from './counts-writer.ts'
 
 /**
  * The local mode rules: their counts that must be synced to all nodes, and the acknowledgements.
  */
 export class LocalModeRules {
   readonly #ruleStates: () => readonly RuleState[]
-  readonly #collectCounts: (nowMs: number, writeCounts: (write: WriteOwnCounts) => void) => Counts[]
+  readonly #newWriter: NewWriter
 
-  constructor(
-    ruleStates: () => readonly RuleState[],
-    collectCounts: (nowMs: number, writeCounts: (write: WriteOwnCounts) => void) => Counts[],
-  ) {
+  constructor(ruleStates: () => readonly RuleState[], newWriter: NewWriter) {
     this.#ruleStates = ruleStates
-    this.#collectCounts = collectCounts
+    this.#newWriter = newWriter
   }
 
   get hasRules(): boolean {
@@ -39,14 +34,14 @@ export class LocalModeRules {
    * `sequence` from now on.
    */
   takeSyncCounts(sequence: number, nowMs: number, keysMax: number): Counts[] {
-    return this.#collectCounts(nowMs, (write) => {
-      let left = keysMax
-      for (const state of this.#ruleStates()) {
-        const taken = state.store.acknowledgements.takeUnsynced(sequence, left)
-        for (const { row, sinceMs } of taken) write(state, row, sinceMs)
-        left -= taken.length
-      }
-    })
+    const writer = this.#newWriter(nowMs)
+    let left = keysMax
+    for (const { store } of this.#ruleStates()) {
+      const taken = store.acknowledgements.takeUnsynced(sequence, left)
+      for (const { row, sinceMs } of taken) writer.addOwnRows(store, row, sinceMs)
+      left -= taken.length
+    }
+    return writer.finish()
   }
 
   acknowledge(sequence: number): void {

@@ -149,7 +149,7 @@ describe.each(BUCKET_AND_WINDOWS)('adjustments on other nodes, %j', (algorithm) 
     sendCounts(first, other)
     expect(check(other, 1).type).toBe('refused')
     adjust(first, 'refund', 4)
-    const again = first.takeDelta(0, NOW_MS)
+    const again = first.deltas.take(0, NOW_MS)
     for (let round = 0; round < 2; round++) {
       for (const counts of again) other.merge(counts, 'n1' as NodeId, NOW_MS)
     }
@@ -186,7 +186,7 @@ describe.each(BUCKET_AND_WINDOWS)('adjustments on other nodes, %j', (algorithm) 
           else if (what === 'refund') adjust(first, what, cost, atMs)
           // Only the node itself knows of a debt that is larger than what counts may contain.
           else adjust(first, 'penalise', Math.min(cost, check(first, 0, atMs).remaining), atMs)
-          for (const counts of first.takeDelta(0, atMs)) other.merge(counts, 'n1' as NodeId, atMs)
+          for (const counts of first.deltas.take(0, atMs)) other.merge(counts, 'n1' as NodeId, atMs)
           const left = check(first, 0, atMs)
           expect(check(other, 0, atMs).remaining).toBeLessThanOrEqual(left.remaining)
         }
@@ -224,7 +224,7 @@ test.each([
 test('a reset is urgent, so that other nodes stop repeating refusals from before', () => {
   const limiter = limiterOf([ruleOf({ rate: { count: 10, periodMs: 60_000 }, burst: 10 })])
   check(limiter, 10, NOW_MS)
-  limiter.takeDelta(0, NOW_MS)
+  limiter.deltas.take(0, NOW_MS)
   expect(limiter.flushRequested).toBe(false)
   adjust(limiter, 'reset', 0, NOW_MS)
   expect(limiter.flushRequested).toBe(true)
@@ -239,7 +239,7 @@ describe('a credit that cannot be written', () => {
     const nowMs = (sliceAt(limit, NOW_MS) + 1) * limit.sliceMs - 100
     // A slice that has not begun by the clock of the node that gives the tokens back.
     check(ahead, 5, nowMs + 200)
-    for (const counts of ahead.takeDelta(0, nowMs + 200)) {
+    for (const counts of ahead.deltas.take(0, nowMs + 200)) {
       limiter.merge(counts, 'n1' as NodeId, nowMs)
     }
     expect(adjust(limiter, 'refund', 3, nowMs)).toMatchObject({ remaining: 5 })

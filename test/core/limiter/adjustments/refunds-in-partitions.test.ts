@@ -110,7 +110,7 @@ describe.each(ALGORITHMS)('jobs, %j', (algorithm) => {
         const sides = ['n1', 'n2', 'n3'].map((node) => limiterFor(algorithm, node))
         const [first] = sides as [Limiter]
         if (before > 0) take(first, WHOLE, before)
-        const counts = first.takeDelta(0, START_MS)
+        const counts = first.deltas.take(0, START_MS)
         for (const side of sides.slice(1)) {
           for (const message of counts) side.merge(message, first.actors.self.node, START_MS)
         }

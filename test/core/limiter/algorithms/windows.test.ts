@@ -88,7 +88,7 @@ describe('a fixed window', () => {
     for (let atMs = START_MS; atMs < START_MS + 50; atMs += 10) {
       expect(check(limiter, 5, atMs).type).toBe('allowed')
     }
-    for (const counts of limiter.takeDelta(0, START_MS + 49)) {
+    for (const counts of limiter.deltas.take(0, START_MS + 49)) {
       const result = other.merge(counts, 'n1' as NodeId, START_MS + 49)
       expect(result).toMatchObject({ raised: 1, violations: 0 })
     }
@@ -151,8 +151,8 @@ describe('a sliding window', () => {
   test('that is shorter than a slice writes only counts that a peer accepts', () => {
     const [limiter, other] = twoLimiters(ruleOf(limitBy(SLIDING, 5, 10)))
     for (let atMs = START_MS; atMs < START_MS + 50; atMs += 10) check(limiter, 5, atMs)
-    const results = limiter
-      .takeDelta(0, START_MS + 49)
+    const results = limiter.deltas
+      .take(0, START_MS + 49)
       .map((counts) => other.merge(counts, 'n1' as NodeId, START_MS + 49))
     expect(results).toMatchObject([{ raised: 1, violations: 0 }])
   })

@@ -44,7 +44,7 @@ function limiterOf(node: string, policy: LimitPolicy): Limiter {
 function countsOf(node: string, days: readonly number[], hasDates = true): Counts[] {
   const limiter = limiterOf(node, policyOf('month UTC', hasDates))
   for (const day of days) limiter.rule('api')?.decide(KEY, 10, march(day))
-  return limiter.takeDelta(0, march(10))
+  return limiter.deltas.take(0, march(10))
 }
 
 function usedUnder(name: string, messages: readonly Counts[]): number | undefined {

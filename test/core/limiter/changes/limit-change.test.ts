@@ -117,7 +117,7 @@ test('each of several limits keeps its own usage', () => {
 test('the table of former limits is removed when their counts have expired', () => {
   const limiter = limiterOf([ruleOf(perSecond(100))])
   for (let key = 0; key < 100; key++) useTokens(limiter, 5, NOW_MS, `k${key}`)
-  limiter.takeDelta(0, NOW_MS)
+  limiter.deltas.take(0, NOW_MS)
   limiter.changeRules([ruleOf(policyOf(100, 3_600_000, 100))], NOW_MS)
   expect(limiter.tables).toHaveLength(2)
   expect(remaining(limiter, NOW_MS, 'k99')).toBe(95)

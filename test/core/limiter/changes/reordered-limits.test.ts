@@ -243,7 +243,7 @@ test('counts with roles of more rules than a frame may list are split', () => {
   }))
   const limiter = limiterOf(rules, 'n1', { rulesMax: MESSAGE_RULES_MAX })
   for (const state of limiter.rules) state.decide(state.hash('key'), 1, START_MS)
-  const messages = limiter.takeDelta(0, START_MS).map(viaFrame)
+  const messages = limiter.deltas.take(0, START_MS).map(viaFrame)
   expect(messages.flatMap(({ blocks }) => blocks)).toHaveLength(rules.length)
 })
 

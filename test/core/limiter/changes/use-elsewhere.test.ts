@@ -177,7 +177,7 @@ test('no change of limits gives tokens back, or invents use', () => {
     for (const { plan, cost, pauseMs } of steps) {
       nowMs += pauseMs
       for (let sweeps = 0; sweeps < 4; sweeps++) limiter.sweep(64, nowMs)
-      limiter.takeDelta(0, nowMs)
+      limiter.deltas.take(0, nowMs)
       const limits = plans[plan]
       const isAllowed = take(limiter, limits, cost, nowMs) >= 0
       const policies = limits ?? own

@@ -123,7 +123,7 @@ describe('the queue of dirty keys', () => {
     const { limiter, state } = limiterWithRows(100)
     for (let key = 0; key < 10_000; key++) state.decide(state.hash(`key ${key}`), 1, NOW_MS)
     expect(state.store.dirtyKeys.size).toBe(100)
-    const blocks = limiter.takeDelta(0, NOW_MS).flatMap(({ blocks }) => blocks)
+    const blocks = limiter.deltas.take(0, NOW_MS).flatMap(({ blocks }) => blocks)
     expect(blocks.flatMap(({ entries }) => entries).filter((_, at) => at % 6 === 0)).toHaveLength(
       100,
     )
@@ -136,7 +136,7 @@ describe('the queue of dirty keys', () => {
     const { limiter, state } = limiterWithRows(100)
     take(state, 'forgotten', 1)
     state.store.removeKey(rowOf(limiter, 'forgotten'), NOW_MS)
-    expect(limiter.takeDelta(0, NOW_MS).flatMap(({ blocks }) => blocks)).toEqual([])
+    expect(limiter.deltas.take(0, NOW_MS).flatMap(({ blocks }) => blocks)).toEqual([])
   })
 })
 
@@ -147,7 +147,7 @@ describe('a sweep', () => {
     const { limiter, state } = limiterWithRows(64)
     for (let key = 0; key < 50; key++) take(state, `key-${key}`, 1 + key)
     limiter.merge(countsFrom(limiter, 'n2', 1, NOW_MS), 'n2' as NodeId, NOW_MS)
-    limiter.takeDelta(0, NOW_MS)
+    limiter.deltas.take(0, NOW_MS)
     limiter.sweep(1_000, NOW_MS)
     expect(state.store.table.keyCount).toBe(51)
     limiter.sweep(1_000, LATER_MS)
@@ -159,7 +159,7 @@ describe('a sweep', () => {
   it('checks at most the given number of rows', () => {
     const { limiter, state } = limiterWithRows(64)
     for (let key = 0; key < 50; key++) take(state, `key-${key}`, 1)
-    limiter.takeDelta(0, NOW_MS)
+    limiter.deltas.take(0, NOW_MS)
     limiter.sweep(10, LATER_MS)
     expect(state.store.table.keyCount).toBeGreaterThanOrEqual(40)
     for (let round = 0; round < 5; round++) limiter.sweep(10, LATER_MS)
@@ -171,9 +171,9 @@ describe('a sweep', () => {
     take(state, 'unsent', 1)
     limiter.sweep(64, LATER_MS)
     expect(hasKey(state, 'unsent')).toBe(true)
-    limiter.takeDelta(0, LATER_MS)
+    limiter.deltas.take(0, LATER_MS)
     take(state, 'in use', 1, LATER_MS)
-    limiter.takeDelta(0, LATER_MS)
+    limiter.deltas.take(0, LATER_MS)
     limiter.sweep(64, LATER_MS + 1)
     expect([hasKey(state, 'unsent'), hasKey(state, 'in use')]).toEqual([false, true])
   })
@@ -206,7 +206,7 @@ describe('a reused row', () => {
     expect(store.level(row, 0, NOW_MS)).toBe(0)
     expect(liveCounts(limiter, ['old', 'new'], NOW_MS)).toEqual([])
     expect(state.decide({ hi: newHi, lo: newLo }, 1, NOW_MS)).toMatchObject({ remaining: 99 })
-    const entries = limiter.takeDelta(0, NOW_MS)[0]?.blocks[0]?.entries
+    const entries = limiter.deltas.take(0, NOW_MS)[0]?.blocks[0]?.entries
     expect(entries?.slice(0, 2)).toEqual([newHi, newLo])
     expect(entries).toHaveLength(6)
   })

@@ -53,7 +53,7 @@ describe.each([
     const [owner, replica] = [withRows(2), withRows(1, 'n2')]
     check(replica, 1, MARCH, 'known')
     for (const key of ['known', 'new']) check(owner, 7, MARCH, key)
-    for (const counts of owner.takeDelta(0, MARCH))
+    for (const counts of owner.deltas.take(0, MARCH))
       replica.merge(counts, owner.actors.self.node, MARCH)
     expect(previousOf(replica, 'known')).toMatchObject({ used: 1, tableWasFull: true })
     expect(previousOf(replica, 'new')).toMatchObject({ used: 0, tableWasFull: true })

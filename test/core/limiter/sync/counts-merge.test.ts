@@ -238,7 +238,7 @@ describe('counts messages', () => {
   it('contain the newest slices of a row that is too long for one message', () => {
     const limiter = limiterOf([RULE], 'n1', { numbersMax: 3 + 2 + 4 })
     for (let slice = 0; slice < 10; slice++) check(limiter, 1, NOW_MS + slice * 125)
-    const [counts] = limiter.takeDelta(0, NOW_MS + 9 * 125)
+    const [counts] = limiter.deltas.take(0, NOW_MS + 9 * 125)
     expect(counts?.blocks[0]?.entries.slice(3)).toEqual([14, 4, 1, 1, 1, 1])
   })
 

@@ -102,7 +102,7 @@ test.each([0, 200, 900])('a successor knows the tokens of an owner %d ms ahead',
   const fast = ruleOf(policyOf(100, 1_000, 100))
   const [owner, successor] = twoLimiters(fast)
   check(owner, 100, NOW_MS + aheadMs)
-  for (const counts of owner.takeDelta(0, NOW_MS + aheadMs)) {
+  for (const counts of owner.deltas.take(0, NOW_MS + aheadMs)) {
     successor.merge(counts, owner.actors.self.node, NOW_MS)
   }
   expect(check(successor, 1)).toMatchObject({ type: 'refused', remaining: 0 })
@@ -116,22 +116,22 @@ describe('a replica with unsent counts', () => {
       check(limiter, 1, NOW_MS)
     }
     expect(limiter.flushRequested).toBe(true)
-    expect(limiter.takeDelta(0, NOW_MS)).toHaveLength(1)
+    expect(limiter.deltas.take(0, NOW_MS)).toHaveLength(1)
     expect(limiter.flushRequested).toBe(false)
-    expect(limiter.takeDelta(0, NOW_MS)).toEqual([])
+    expect(limiter.deltas.take(0, NOW_MS)).toEqual([])
   })
 
   it('flushes only urgent counts, requests the next flush after further admissions, and keeps all counts for the next delta', () => {
     const limiter = limiterOf([rule], 'n1')
     check(limiter, 10, NOW_MS, 'calm')
     check(limiter, 11, NOW_MS, 'urgent')
-    expect(keysIn(limiter.urgentDelta(0, NOW_MS, 10))).toBe(1)
+    expect(keysIn(limiter.deltas.takeUrgent(0, NOW_MS, 10))).toBe(1)
     expect(limiter.flushRequested).toBe(false)
-    expect(limiter.urgentDelta(0, NOW_MS, 10)).toEqual([])
+    expect(limiter.deltas.takeUrgent(0, NOW_MS, 10)).toEqual([])
     check(limiter, 11, NOW_MS, 'urgent')
     expect(limiter.flushRequested).toBe(true)
-    expect(keysIn(limiter.takeDelta(0, NOW_MS))).toBe(2)
-    expect(limiter.urgentDelta(0, NOW_MS, 10)).toEqual([])
+    expect(keysIn(limiter.deltas.take(0, NOW_MS))).toBe(2)
+    expect(limiter.deltas.takeUrgent(0, NOW_MS, 10)).toEqual([])
   })
 })
 

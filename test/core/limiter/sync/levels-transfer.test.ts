@@ -112,7 +112,7 @@ describe('a transferred key', () => {
     take(from, 10, NOW_MS)
     expect(exportAll(from, NOW_MS).levels.flat()).toHaveLength(1)
     expect(from.dirtyKeys).toBe(1)
-    from.takeDelta(0, NOW_MS)
+    from.deltas.take(0, NOW_MS)
     expect(exportAll(from, NOW_MS).levels.flat()).toHaveLength(1)
     expect(from.exportKeys(() => undefined, NOW_MS).size).toBe(0)
   })

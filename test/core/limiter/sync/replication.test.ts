@@ -180,7 +180,7 @@ it('accepts counts in a late message whose credits have expired', () => {
   check(one, 9, startMs)
   check(one, 1, startMs + sliceMs)
   const lateMs = startMs + slices * sliceMs
-  for (const message of one.takeDelta(0, startMs + sliceMs)) {
+  for (const message of one.deltas.take(0, startMs + sliceMs)) {
     expect(other.merge(message, undefined, lateMs)).toMatchObject({ violations: 0 })
   }
   expect(liveCounts(other, ['key'], lateMs)).not.toEqual([])
@@ -190,7 +190,7 @@ it('shows the tokens that an actor has admitted before those that it has given b
   const [one, other] = twoLimiters(ruleOf(policyOf(60, 60_000, 60)))
   check(one, 20, NOW_MS)
   adjust(one, 'refund', 1, NOW_MS)
-  for (const message of one.takeDelta(0, NOW_MS)) other.merge(message, undefined, NOW_MS)
+  for (const message of one.deltas.take(0, NOW_MS)) other.merge(message, undefined, NOW_MS)
   for (const limiter of [one, other]) {
     const state = stateOf(limiter)
     const [view] = inspectKey(state, limiter.actors, state.hash('key'), NOW_MS)

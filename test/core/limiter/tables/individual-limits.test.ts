@@ -153,7 +153,7 @@ describe('a key whose checks have different limits', () => {
     const limits = [policyOf(500, 86_400_000, 500)]
     take(limiter, limits, 480)
     take(limiter, [policyOf(20, 1_000, 20)], 1)
-    limiter.takeDelta(0, NOW_MS)
+    limiter.deltas.take(0, NOW_MS)
     for (let second = 1; second < 60; second++) limiter.sweep(256, NOW_MS + second * 1_000)
     expect(take(limiter, limits, 30, NOW_MS + MINUTE_MS)).toBe(-1)
   })
@@ -249,7 +249,7 @@ describe('a node that lacks the counts of another one', () => {
   test('accepts no counts of tables that cannot exist', () => {
     const [one, other] = twoLimiters(RULE)
     take(one, limits, 15)
-    for (const { actors, blocks } of one.takeDelta(0, NOW_MS)) {
+    for (const { actors, blocks } of one.deltas.take(0, NOW_MS)) {
       const foreign = blocks.map((block) => ({ ...block, sliceMs: [1_000] }))
       expect(other.merge({ actors, blocks: foreign }, undefined, NOW_MS).foreign).toBe(1)
     }
@@ -350,7 +350,7 @@ test('a rule has a bounded number of tables, and replaces those without keys', (
     take(limiter, limitsOf(seconds), 1, NOW_MS, `key-${seconds}`)
   }
   expect(limiter.ruleWithLimits('rule', limitsOf(100))).toBeUndefined()
-  limiter.takeDelta(0, NOW_MS)
+  limiter.deltas.take(0, NOW_MS)
   const laterMs = NOW_MS + 100 * 32_000 * 2
   for (let sweeps = 0; sweeps < 200; sweeps++) limiter.sweep(256, laterMs)
   expect(take(limiter, limitsOf(100), 1, laterMs)).toBe(4)
