@@ -27,8 +27,8 @@ export const COUNTING: readonly Defect[] = [
       },
       {
         file: 'src/core/limiter/store/key-store.ts',
-        find: 'if (rise > 0) this.#updateDigest(row, index, slice, rise)',
-        replace: 'if (rise !== 0) this.#updateDigest(row, index, slice, rise)',
+        find: 'if (rise > 0) updateDigest(this, row, index, slice, rise)',
+        replace: 'if (rise !== 0) updateDigest(this, row, index, slice, rise)',
       },
       {
         file: 'src/core/limiter/sync/merge-counts.ts',

@@ -133,8 +133,8 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'the counts do not say which tokens are a debt, so other limits forget it',
     edits: [
       {
-        file: 'src/core/limiter/store/key-store.ts',
-        find: 'countsDebts(actor)) this.table.setFlag(row, DEBT)',
+        file: 'src/core/limiter/store/actor-rows.ts',
+        find: 'countsDebts(actor)) table.setFlag(row, DEBT)',
         replace: 'countsDebts(actor)) void DEBT',
       },
     ],

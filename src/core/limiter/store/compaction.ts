@@ -8,6 +8,7 @@ import {
   summaryOf,
 } from '../../../../crdt/summary.ts'
 import { combineDates } from '../../../../crdt/use-dates.ts'
+import { replaceRows } from './actor-rows.ts'
 import type { KeyStore } from './key-store.ts'
 import { NO_ROW } from './key-table.ts'
 
@@ -91,7 +92,7 @@ function summarise(store: KeyStore, key: number, scope: Scope, nowMs: number): n
   const { dates } = store
   const sumOf = (tokens: readonly number[]) => distinctSum(scopes, (at) => tokens[at] as number)
   const ofRows = dates === undefined ? [] : sorted.map((row) => dates.get(row))
-  const row = store.replaceRows(rows, summary, rings, nowMs)
+  const row = replaceRows(store, rows, summary, rings, nowMs)
   dates?.raise(row, combineDates(dates.dating, ofRows, sumOf))
   return row
 }

@@ -1,4 +1,5 @@
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { removeNextRow } from './actor-rows.ts'
 import type { KeyStore } from './key-store.ts'
 import { DIRTY, HEAD, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { endUnusedShare } from './share-end.ts'
@@ -55,7 +56,7 @@ function removeExpiredActors(
   let row = key
   while (table.next(row) !== NO_ROW) {
     if (hasLiveCounts(store, table.next(row), oldest)) row = table.next(row)
-    else store.removeNextRow(row, nowMs)
+    else removeNextRow(store, row, nowMs)
   }
 }
 

@@ -1,12 +1,6 @@
 import { owedTokens } from '../../../../crdt/fold.ts'
-import { areActorsOfOneProcess } from '../../../../crdt/node-id.ts'
 import type { SliceDigest } from '../../../../crdt/slice-digest.ts'
-import {
-  oldestLive,
-  type SlicedCounters,
-  type SlicedTokens,
-  sliceAt,
-} from '../../../../crdt/sliced-counter.ts'
+import { type SlicedCounters, type SlicedTokens, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { DatesColumn } from '../../../../crdt/use-dates.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
@@ -14,20 +8,13 @@ import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import { RefusedKeys } from '../fair/refused-keys.ts'
 import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
 import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
+import { addActorRow, clearRow, initialiseRow, removeNextRow, updateDigest } from './actor-rows.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
 import { removeExtraCharges } from './extra-charges.ts'
 import type { IssuedLeases } from './issued-leases.ts'
 import type { Eviction, KeyMemory, KeyShare } from './key-memory.ts'
-import {
-  ACTING,
-  CREDIT,
-  DEBT,
-  ESTIMATED,
-  type KeyTable,
-  NO_ROW,
-  PARTITION_MULTIPLIED,
-} from './key-table.ts'
+import { ACTING, ESTIMATED, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
 import type { OverfilledKeys } from './overfilled-keys.ts'
@@ -44,6 +31,7 @@ import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
  */
 export class KeyStore implements Buckets {
   readonly table: KeyTable
+  readonly actors: ActorTable
   readonly counters: readonly SlicedCounters[]
   readonly digests: readonly SliceDigest[]
   readonly dates: DatesColumn | undefined
@@ -73,6 +61,7 @@ export class KeyStore implements Buckets {
   constructor(memory: KeyMemory, limits: readonly Limit[], limitColumn?: LimitColumn<KeyStore>) {
     this.#memory = memory
     this.table = memory.table
+    this.actors = memory.actors
     this.counters = memory.counters
     this.digests = memory.digests
     this.dates = memory.dates
@@ -126,10 +115,6 @@ export class KeyStore implements Buckets {
     return this.#memory.name
   }
 
-  get actors(): ActorTable {
-    return this.#memory.actors
-  }
-
   get limits(): readonly Limit[] {
     return this.#limits
   }
@@ -151,47 +136,6 @@ export class KeyStore implements Buckets {
     counters.splice(0, order.length, ...inOrder(counters, order))
     digests.splice(0, order.length, ...inOrder(digests, order))
     this.changeLimits(inOrder(this.#limits, order))
-  }
-
-  /** Moves the counts of one row between rings of the same size. */
-  reorderRings(row: number, order: Order, nowMs: number): void {
-    const rings = inOrder(this.counters, order).map((counters): SlicedTokens => {
-      const { slicing } = counters
-      const first = oldestLive(slicing, counters.newest(row, sliceAt(slicing, nowMs)))
-      const countAt = (_: unknown, at: number) => counters.count(row, first + at)
-      return { first, tokens: Array.from({ length: slicing.slices }, countAt) }
-    })
-    this.#clearRings(row, nowMs)
-    this.#fillRings(row, rings)
-  }
-
-  /** Replaces rows of one key, given in their order, by one row of `actor`. Returns that row. */
-  replaceRows(
-    rows: readonly number[],
-    actor: number,
-    rings: readonly SlicedTokens[],
-    nowMs: number,
-  ): number {
-    const first = rows[0] as number
-    this.actors.retain(actor)
-    for (let row = first, next = 1; next < rows.length; ) {
-      if (this.table.next(row) !== rows[next]) row = this.table.next(row)
-      else {
-        this.removeNextRow(row, nowMs)
-        next += 1
-      }
-    }
-    this.#clearCounts(first, nowMs)
-    this.table.setActor(first, actor)
-    this.#fillRings(this.#initialiseRow(first, actor), rings)
-    this.actors.release(actor)
-    return first
-  }
-
-  #fillRings(row: number, rings: readonly SlicedTokens[]): void {
-    for (const [index, { first, tokens }] of rings.entries()) {
-      for (const [at, count] of tokens.entries()) this.raiseCount(row, index, first + at, count)
-    }
   }
 
   /** Whether the counts of each limit have slices of these lengths. */
@@ -234,28 +178,14 @@ export class KeyStore implements Buckets {
   ensureKeyIfRoom(hi: number, lo: number, actor: number): number {
     const existing = this.table.find(hi, lo)
     if (existing !== NO_ROW) return existing
-    const row = this.#initialiseRow(this.table.insert(hi, lo, actor), actor)
+    const row = initialiseRow(this, this.table.insert(hi, lo, actor), actor)
     if (row !== NO_ROW) this.assignKey(row)
     return row
   }
 
   ensureActorRowIfRoom(key: number, actor: number): number {
     const existing = this.table.findActorRow(key, actor)
-    if (existing !== NO_ROW) return existing
-    const row = this.#initialiseRow(this.table.addActorRow(key, actor), actor)
-    if (row !== NO_ROW && this.#continuesPenalty(key, row)) this.table.setFlag(row, DEBT)
-    return row
-  }
-
-  /** Release 0.3.0 has no actors for debts. A second row of the same process contains one. */
-  #continuesPenalty(key: number, row: number): boolean {
-    const { actors } = this.#memory
-    const actor = actors.get(this.table.actor(row))
-    for (let other = key; other !== NO_ROW && !actor.credit; other = this.table.next(other)) {
-      if (this.table.hasFlag(other, CREDIT | DEBT)) continue
-      if (areActorsOfOneProcess(actor, actors.get(this.table.actor(other)))) return true
-    }
-    return false
+    return existing === NO_ROW ? addActorRow(this, key, actor) : existing
   }
 
   /** Units in use by the acting owner's bucket. */
@@ -481,7 +411,7 @@ export class KeyStore implements Buckets {
     for (let index = 0; index < this.limits.length; index++) {
       const slice = sliceToCount(this.limits[index] as Limit, this, key, index, nowMs)
       const rise = (this.counters[index] as SlicedCounters).add(row, slice, cost)
-      this.#updateDigest(row, index, slice, rise)
+      updateDigest(this, row, index, slice, rise)
     }
     this.dates?.add(row, cost, nowMs)
     this.markAdmitted(key, cost)
@@ -502,14 +432,13 @@ export class KeyStore implements Buckets {
 
   /** Returns the row with this node's credits for a key, and creates it if needed. */
   ensureCreditRow(key: number, nowMs: number): number {
-    const { actors } = this.#memory
-    return actors.withCredit((credit) => this.ensureActorRow(key, credit, nowMs)) ?? NO_ROW
+    return this.actors.withCredit((credit) => this.ensureActorRow(key, credit, nowMs)) ?? NO_ROW
   }
 
   /** Raises one entry to `count`. Returns the increase. `atMs` dates it, if it is this node's own. */
   raiseCount(row: number, index: number, slice: number, count: number, atMs?: number): number {
     const rise = (this.counters[index] as SlicedCounters).raise(row, slice, count)
-    if (rise > 0) this.#updateDigest(row, index, slice, rise)
+    if (rise > 0) updateDigest(this, row, index, slice, rise)
     if (rise > 0 && atMs !== undefined && this.counters[index] === this.#memory.datedCounters)
       this.dates?.add(row, rise, atMs)
     return rise
@@ -527,8 +456,8 @@ export class KeyStore implements Buckets {
     this.#memory.removePartitionShare(key)
     this.#forgetDecisions(key)
     this.acknowledgements.removeKey(key)
-    while (this.table.next(key) !== NO_ROW) this.removeNextRow(key, nowMs)
-    this.#clearCounts(key, nowMs)
+    while (this.table.next(key) !== NO_ROW) removeNextRow(this, key, nowMs)
+    clearRow(this, key, nowMs)
     this.#doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))
     this.#limitColumn?.set(key, UNKNOWN_LIMITS)
     this.table.removeKey(key)
@@ -541,50 +470,8 @@ export class KeyStore implements Buckets {
     return true
   }
 
-  /** Removes the row behind `row`: the counts of one actor. */
-  removeNextRow(row: number, nowMs: number): void {
-    this.#clearCounts(this.table.next(row), nowMs)
-    this.table.removeNextRow(row)
-  }
-
-  /** Clears a row that is about to be freed. */
-  #clearCounts(row: number, nowMs: number): void {
-    this.#clearRings(row, nowMs)
-    this.dates?.clear(row)
-    this.#memory.actors.release(this.table.actor(row))
-  }
-
-  /** Clears the rings of a row, and removes their counts from the digests. */
-  #clearRings(row: number, nowMs: number): void {
-    for (let index = 0; index < this.limits.length; index++) {
-      const counters = this.counters[index] as SlicedCounters
-      const newest = counters.newest(row, sliceAt(this.limits[index] as Limit, nowMs))
-      for (let age = 0; age < counters.slicing.slices; age++) {
-        const count = counters.count(row, newest - age)
-        if (count !== 0) this.#updateDigest(row, index, newest - age, -count)
-      }
-      counters.clear(row)
-    }
-  }
-
-  #updateDigest(row: number, index: number, slice: number, change: number): void {
-    if (this.table.actor(row) === ELSEWHERE) return
-    const tag = this.#memory.actors.tag(this.table.actor(row))
-    const digest = this.digests[index] as SliceDigest
-    digest.add(this.table.hi(row), this.table.lo(row), tag, slice, change)
-  }
-
   rows(key: number): KeyRows {
     return this.#memory.rows(key)
-  }
-
-  /** Initialises a row that was just created for an actor. Accepts NO_ROW. */
-  #initialiseRow(row: number, actor: number): number {
-    if (row === NO_ROW) return row
-    this.#memory.actors.retain(actor)
-    if (this.#memory.actors.isCredit(actor)) this.table.setFlag(row, CREDIT)
-    if (this.#memory.actors.countsDebts(actor)) this.table.setFlag(row, DEBT)
-    return row
   }
 
   /** Offset of a bucket among the doubles. */

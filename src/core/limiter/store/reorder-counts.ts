@@ -7,6 +7,7 @@ import {
   rolesOf,
   withRoles,
 } from '../tables/limit-roles.ts'
+import { reorderRings } from './actor-rows.ts'
 import type { KeyStore } from './key-store.ts'
 import { ACTING, NO_ROW } from './key-table.ts'
 
@@ -32,7 +33,7 @@ export function reorderKey(shared: KeyStore, row: number, roles: Roles, nowMs: n
   const order = orderBetween(store, store.roles, roles)
   if (order !== undefined) {
     for (let next = row; next !== NO_ROW; next = store.table.next(next))
-      store.reorderRings(next, order, nowMs)
+      reorderRings(store, next, order, nowMs)
     reorderBuckets(store, row, order)
     store.loweredLevels?.remove(row)
   }
