@@ -32,3 +32,25 @@ export class ClusterNotReadyError extends Error {
     this.isLasting = isLasting
   }
 }
+
+/** Whether a later attempt may succeed. */
+export function mayPass(error: unknown): boolean {
+  return error instanceof ClusterNotReadyError && !error.isLasting
+}
+
+export function noAnswerError(names: readonly string[]): ClusterNotReadyError {
+  return new ClusterNotReadyError(`${listNames(names)} did not answer: see "weir doctor"`)
+}
+
+export function changingError(): ClusterNotReadyError {
+  return new ClusterNotReadyError(
+    'members or rules keep changing: try again after the deployment, or with a longer --timeout',
+  )
+}
+
+const NAMES_MAX = 10
+
+export function listNames(names: readonly string[]): string {
+  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+  return `${names.toSorted().slice(0, NAMES_MAX).join(', ')}${rest}`
+}

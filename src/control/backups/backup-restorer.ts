@@ -9,7 +9,7 @@ import type { Driver } from '../../runtime/driver.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { changedKeysOfTiers } from '../managed/changed-keys.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
-import { InvalidBackupError } from './backup-error.ts'
+import { changingError, InvalidBackupError, noAnswerError } from './backup-error.ts'
 import {
   type BackupDescription,
   BackupParser,
@@ -20,7 +20,7 @@ import {
 } from './backup-format.ts'
 import { isLimitOrRemoval } from './backup-writer.ts'
 import { type CountImports, Deliveries } from './count-imports.ts'
-import { changingError, type MemberSurvey, noAnswerError, type Survey } from './member-survey.ts'
+import type { MemberSurvey, Survey } from './member-survey.ts'
 import type { Pacer } from './pacer.ts'
 import {
   addReports,

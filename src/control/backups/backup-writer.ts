@@ -6,16 +6,10 @@ import type { Driver } from '../../runtime/driver.ts'
 import { parseGrant } from '../managed/grants/grant.ts'
 import { parseEntry } from '../managed/limit-entry.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
-import { ClusterNotReadyError } from './backup-error.ts'
+import { ClusterNotReadyError, changingError, listNames, mayPass } from './backup-error.ts'
 import { BackupEncoder, type BackupSummary, encodeLimits } from './backup-format.ts'
 import type { CountExports } from './count-exports.ts'
-import {
-  changingError,
-  listNames,
-  type MemberSurvey,
-  mayPass,
-  type Survey,
-} from './member-survey.ts'
+import type { MemberSurvey, Survey } from './member-survey.ts'
 import type { Pacer } from './pacer.ts'
 
 /** Entries of one step, which takes about a millisecond. */

@@ -10,9 +10,9 @@ import {
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
 import { ANSWER_MS } from '../state-query.ts'
-import { ClusterNotReadyError } from './backup-error.ts'
+import { ClusterNotReadyError, changingError, noAnswerError } from './backup-error.ts'
 import { encodeCounts, RECORD_BYTES_MAX } from './backup-format.ts'
-import { changingError, noAnswerError, type SurveyRuntime } from './member-survey.ts'
+import type { SurveyRuntime } from './member-survey.ts'
 import type { Pacer } from './pacer.ts'
 
 /** Rows of one step, which takes about a millisecond. Their keys are one record. */

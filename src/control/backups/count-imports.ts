@@ -16,9 +16,9 @@ import {
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
 import { ANSWER_MS } from '../state-query.ts'
-import { InvalidBackupError } from './backup-error.ts'
+import { InvalidBackupError, noAnswerError } from './backup-error.ts'
 import { decodeCounts, encodeCounts } from './backup-format.ts'
-import { noAnswerError, type Survey, type SurveyRuntime } from './member-survey.ts'
+import type { Survey, SurveyRuntime } from './member-survey.ts'
 import type { Pacer } from './pacer.ts'
 import { DROP_REASONS, type DroppedCounts, type DropReason, sumDropped } from './restore-report.ts'
 

@@ -4,15 +4,17 @@ import type { NodeReport } from '../../runtime/cluster/cluster-queries.ts'
 import type { Runtime } from '../../runtime/open-runtime.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
 import { type MemberState, STATE_QUERY } from '../state-query.ts'
-import { ClusterNotReadyError } from './backup-error.ts'
+import { ClusterNotReadyError, changingError, mayPass, noAnswerError } from './backup-error.ts'
 
 const RETRY_MS = 1_000
-const NAMES_MAX = 10
 
-/** All members of one ring. This node is the first. */
+/** The states of all members of one ring. */
 export interface Survey {
+  /** The fingerprint of the ring. */
   readonly view: number
+  /** This node is the first. */
   readonly members: readonly NodeReport<MemberState>[]
+  /** The earliest of these times among the members: see `MemberState`. */
   readonly firstStartMs: number
   readonly sinceMs: number
 }
@@ -32,11 +34,11 @@ export class MemberSurvey {
       if (isAfterRestore) runtime.driver.onCountsRestored()
       // A member answers only when all limits that it has received are in force.
       await limits.settled()
-      return this.#ownState(limits.store.isComplete)
+      return ownState(runtime.driver, limits.store.isComplete)
     })
   }
 
-  /** Throws `ClusterNotReadyError`. `isAfterRestore`: members have merged counts. */
+  /** Asks all members, or throws `ClusterNotReadyError`. `isAfterRestore` tells them that a backup was merged. */
   async take({ isAfterRestore = false } = {}): Promise<Survey> {
     const { driver, queries } = this.#runtime
     this.#assertReady()
@@ -47,9 +49,9 @@ export class MemberSurvey {
     const silent = ring.filter((id) => !hasReported(id))
     if (silent.length > 0) throw noAnswerError(silent.map((id) => this.nameOf(id)))
     if (members.some(({ value }) => value.view !== view)) throw changingError()
-    const first = (name: 'firstStartMs' | 'sinceMs') =>
-      Math.min(...members.map(({ value }) => value[name]))
-    return { view, members, firstStartMs: first('firstStartMs'), sinceMs: first('sinceMs') }
+    const firstStartMs = Math.min(...members.map(({ value }) => value.firstStartMs))
+    const sinceMs = Math.min(...members.map(({ value }) => value.sinceMs))
+    return { view, members, firstStartMs, sinceMs }
   }
 
   /** Repeats `attempt` while it fails for a reason that may pass, until `waitMs` after its first failure. */
@@ -77,50 +79,33 @@ export class MemberSurvey {
     const isLasting = state === 'leaving'
     throw new ClusterNotReadyError(`this node is ${state}: ask another one`, { isLasting })
   }
-
-  #ownState(hasAllLimits: boolean): MemberState {
-    const { core, book } = this.#runtime.driver
-    const { membership, regions } = core.replica
-    const hasLeft = (id: NodeId) => membership.record(id)?.state === 'left'
-    const isHealing =
-      membership.ring.beforeReturns !== undefined &&
-      membership.unreachable(this.#runtime.driver.timeMs()).size === 0
-    // A member that is unreachable may return with its counts.
-    const startsMs = membership.records
-      .filter(({ state }) => state !== 'left')
-      .map(({ incarnation }) => startOfIncarnation(incarnation))
-    const scopes = core.limiter.actors.scopes().filter(({ fromMs }) => fromMs > 0)
-    const firstOf = (some: typeof scopes) =>
-      Math.min(...startsMs, ...some.map(({ fromMs }) => fromMs))
-    return {
-      view: membership.placement.view,
-      rules: book.version,
-      awaitsCounts: isHealing || membership.linkedPeers().some(hasLeft),
-      hasJoiners: membership.joiningPeers().length > 0,
-      hasAllLimits,
-      needsAllKeys:
-        !membership.mode.isPartial || core.limiter.localMode.hasRules || regions.own !== undefined,
-      firstStartMs: firstOf(scopes.filter(({ isRestored }) => !isRestored)),
-      sinceMs: firstOf(scopes),
-    }
-  }
 }
 
-export function mayPass(error: unknown): boolean {
-  return error instanceof ClusterNotReadyError && !error.isLasting
-}
-
-export function noAnswerError(names: readonly string[]): ClusterNotReadyError {
-  return new ClusterNotReadyError(`${listNames(names)} did not answer: see "weir doctor"`)
-}
-
-export function changingError(): ClusterNotReadyError {
-  return new ClusterNotReadyError(
-    'members or rules keep changing: try again after the deployment, or with a longer --timeout',
+/** This node's answer to a survey. */
+function ownState(driver: SurveyRuntime['driver'], hasAllLimits: boolean): MemberState {
+  const { limiter, replica } = driver.core
+  const { membership, regions } = replica
+  const hasSplitJustEnded =
+    membership.ring.beforeReturns !== undefined &&
+    membership.unreachable(driver.timeMs()).size === 0
+  const hasLeavers = membership.linkedPeers().some((id) => membership.record(id)?.state === 'left')
+  // A member that is unreachable may return with its counts.
+  const members = membership.records.filter(({ state }) => state !== 'left')
+  const membersSinceMs = Math.min(
+    ...members.map(({ incarnation }) => startOfIncarnation(incarnation)),
   )
-}
-
-export function listNames(names: readonly string[]): string {
-  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
-  return `${names.toSorted().slice(0, NAMES_MAX).join(', ')}${rest}`
+  // The processes whose counts this node has. They may have ended.
+  const writers = limiter.actors.scopes().filter(({ fromMs }) => fromMs > 0)
+  const unrestored = writers.filter(({ isRestored }) => !isRestored)
+  return {
+    view: membership.placement.view,
+    rules: driver.book.version,
+    awaitsCounts: hasSplitJustEnded || hasLeavers,
+    hasJoiners: membership.joiningPeers().length > 0,
+    hasAllLimits,
+    needsAllKeys:
+      !membership.mode.isPartial || limiter.localMode.hasRules || regions.own !== undefined,
+    firstStartMs: Math.min(membersSinceMs, ...unrestored.map(({ fromMs }) => fromMs)),
+    sinceMs: Math.min(membersSinceMs, ...writers.map(({ fromMs }) => fromMs)),
+  }
 }

@@ -21,7 +21,10 @@ interface ComparedRequest<Request extends object> {
   readonly deniedStatus: number
 }
 
-/** Asks the limiter when the response has been sent, and says what another limiter decided. */
+/**
+ * Compares Weir with another limiter, whose decision shows only in the status of the response. So the
+ * check is prepared now, and sent together with that decision after the response.
+ */
 export function compareAfterResponse<Request extends AppRequest>(
   sent: Pick<ServerResponse, 'once' | 'statusCode'>,
   { request, guard, deniedStatus }: ComparedRequest<Request>,
@@ -33,6 +36,7 @@ export function compareAfterResponse<Request extends AppRequest>(
     const other: OtherDecision = sent.statusCode === deniedStatus ? 'denied' : 'allowed'
     try {
       const { needsBody, result } = await early
+      // A function of the app that has missed the body runs again, now that the body is parsed.
       const prepared = await (needsBody ? guard.prepare(request) : result().prepared)
       await guard.compare(prepared, other)
     } catch (error) {
@@ -48,9 +52,9 @@ export function compareAfterResponse<Request extends AppRequest>(
 function prepareEarly<Request extends AppRequest>(guard: Guard<Request>, request: Request) {
   const prepare = () => {
     const prepared = (async () => guard.prepare(request))()
-    // Errors are reported after the response.
+    // An error is reported after the response. Until then, it must not count as unhandled.
     prepared.catch(() => undefined)
-    // Not the promise itself: the app needs the body of the request before it is settled.
+    // `callBeforeBody` would wait for a bare promise, and hide the body from the app meanwhile.
     return { prepared }
   }
   if (guard.callsApp && hasUnreadBody(request.headers, request.body)) {

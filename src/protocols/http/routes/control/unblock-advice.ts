@@ -4,23 +4,26 @@ import type { RuleBook } from '../../../../rules/book/rule-book.ts'
 
 /** Says how to end a block by a limit of 0, which a reset does not change. */
 export function unblockAdvice(book: RuleBook, matched: Matched): string {
-  const { rule, key, tier, override, group } = matched
-  const ofRule = `--rule ${rule.name}`
+  const { rule, key, override, group } = matched
   if (group?.isCanary) return `a rollout blocks this key: end it with "weir rollout abort"`
-  const change = book.changeOf(matched)
-  if (change === undefined) {
+  const isFromFile = book.changeOf(matched) === undefined
+  if (isFromFile) {
     const source = override === undefined ? 'a limit of 0' : 'an override'
-    return `${source} in the rules file blocks this key: change it there, or replace it with: weir limits set ${ofRule} --key ${shellWord(key)} --limits <rate>`
+    return `${source} in the rules file blocks this key: change it there, or replace it with: weir limits set --rule ${rule.name} --key ${shellWord(key)} --limits <rate>`
   }
-  const isOfTier = tier !== undefined && book.isTierChanged(tier)
-  const ofKeys = isOfTier ? `--tier ${tier}` : ofRule
-  const target = override === undefined ? ofKeys : `${ofRule} --key ${shellWord(override.key)}`
-  // A removal would also remove the limits that the block has interrupted.
+  const target = blockedTarget(book, matched)
+  // `rm` would also remove the limits that the block has interrupted. So a block of one second replaces it.
   const command = isInterruption(book, matched) ? `block ${target} --until 1s` : `rm ${target}`
   return `an operator has blocked this key: lift the block with: weir limits ${command}`
 }
 
-/** Whether the same key has other limits of its own when these expire. */
+/** The flags that name what the operator has blocked: a key, a tier or the whole rule. */
+function blockedTarget(book: RuleBook, { rule, tier, override }: Matched): string {
+  if (override !== undefined) return `--rule ${rule.name} --key ${shellWord(override.key)}`
+  return tier !== undefined && book.isTierChanged(tier) ? `--tier ${tier}` : `--rule ${rule.name}`
+}
+
+/** Whether the block expires, and the key then has limits of its own again. */
 function isInterruption(book: RuleBook, { rule, key, override }: Matched): boolean {
   if (override?.expiresMs === undefined) return false
   const later = book.named(rule.name, key, () => undefined, override.expiresMs)
