@@ -8,7 +8,7 @@ import {
   NO_COUNTS,
   type RequestedBuckets,
 } from '../../crdt/counts.ts'
-import { LEVEL_FIELDS, type LevelsBlock } from '../../crdt/levels.ts'
+import { LEVEL_FIELDS, type LevelsBlock, METER_FIELDS } from '../../crdt/levels.ts'
 import type { Actor, NodeId } from '../../crdt/node-id.ts'
 import { DIGEST_BUCKETS, EMPTY_DIGEST } from '../../crdt/slice-digest.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
@@ -190,8 +190,6 @@ export function decodeLevels(item: FrameReader): LevelsBlock {
   return { rule, meters, entries }
 }
 
-/** For each limit: the units of a token, of a millisecond and of the burst. */
-const METER_FIELDS = 3
 const UINT32_MAX = 0xffff_ffff
 
 export function decodeRequestedBuckets(item: FrameReader): RequestedBuckets {

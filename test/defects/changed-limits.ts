@@ -44,14 +44,14 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'if (present?.level(present.table.find(key.hi, key.lo), 0, nowMs)) return present',
       },
       {
-        file: 'src/core/limiter/changes/limit-change.ts',
-        find: 'continueBuckets({ store, row }, buckets, lastMs, nowMs)',
-        replace: 'continueBuckets({ store, row }, buckets.slice(0, 0), lastMs, nowMs)',
+        file: 'src/core/limiter/level/other-limits.ts',
+        find: 'continueBuckets(place, buckets, lastMs, nowMs)',
+        replace: 'continueBuckets(place, buckets.slice(0, 0), lastMs, nowMs)',
       },
       {
-        file: 'src/core/limiter/changes/limit-change.ts',
-        find: 'store.setLastUse(row, lastMs)',
-        replace: 'store.setLastUse(row, nowMs)',
+        file: 'src/core/limiter/level/other-limits.ts',
+        find: 'noteLastUse(store, row, lastMs)',
+        replace: 'noteLastUse(store, row, nowMs)',
       },
     ],
     scenarios: ['2-1.json'],
@@ -81,7 +81,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'debtSinceMs < 0) level = levelMax',
       },
       {
-        file: 'src/core/limiter/changes/former-buckets.ts',
+        file: 'src/core/limiter/level/other-limits.ts',
         find: 'if (level > levelMax) store.setLevel(row, index, levelMax, nowMs)',
         replace: 'if (levelMax < 0) store.setLevel(row, index, levelMax, nowMs)',
       },
@@ -123,7 +123,7 @@ export const CHANGED_LIMITS: readonly Defect[] = [
         replace: 'const uncounted = isMultiplied && nowMs < 0 ? 0',
       },
       {
-        file: 'src/core/limiter/store/credit.ts',
+        file: 'src/core/limiter/level/refund.ts',
         find: 'Math.max(0, Math.ceil(level - weight * units), counted)',
         replace: 'Math.max(0, Math.ceil(level - weight * units))',
       },

@@ -106,12 +106,11 @@ export const COUNTING: readonly Defect[] = [
       },
       {
         file: 'src/core/limiter/sync/merge-counts.ts',
-        find: 'else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)',
-        replace: `else {
-        const told = entries.slice(start + skip, cursor).reduce((sum, count) => sum + count, 0)
-        const replicatedLevel = store.replicatedLevel(key, index, nowMs) - told * limit.tokenUnits
-        applyRemoteAdmissions(store, key, index, told, { ...before, replicatedLevel }, nowMs)
-      }`,
+        find: 'applyLateCounts({ store, row: key }, index, counts, before, nowMs)',
+        replace: `const told = entries.slice(start + skip, cursor).reduce((sum, count) => sum + count, 0)
+      const replicatedLevel = store.replicatedLevel(key, index, nowMs) - told * limit.tokenUnits
+      if (isCredit || isOfHolder) applyLateCounts({ store, row: key }, index, counts, before, nowMs)
+      else applyLateCounts({ store, row: key }, index, { ...counts, tokens: told }, { ...before, replicatedLevel }, nowMs)`,
       },
     ],
     scenarios: ['crash-and-restart', 'pause-owner', 'kill-owner'],
@@ -192,7 +191,7 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a refund of more tokens than are in use allows admissions above the limit',
     edits: [
       {
-        file: 'src/core/limiter/store/credit.ts',
+        file: 'src/core/limiter/level/refund.ts',
         find: 'const left = Math.max(0, Math.ceil(level - weight * units), counted)',
         replace: 'const left = Math.ceil(level - weight * units)',
       },

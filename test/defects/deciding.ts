@@ -40,7 +40,7 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/admission.ts',
-        find: `if (partitionLimit.type === 'unpartitioned') store.clearPartitionMultiplier(row, nowMs)
+        find: `if (partitionLimit.type === 'unpartitioned') endShare(store, row, nowMs)
   else if`,
         replace: 'if',
       },
@@ -69,9 +69,9 @@ export const DECIDING: readonly Defect[] = [
     breaks: "late counts do not raise the acting owner's bucket",
     edits: [
       {
-        file: 'src/core/limiter/sync/merge-counts.ts',
-        find: 'else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)',
-        replace: '',
+        file: 'src/core/limiter/level/late-counts.ts',
+        find: 'estimateRise(store,',
+        replace: 'if (tokens < 0) estimateRise(store,',
       },
     ],
     scenarios: ['flapping-split', 'pause-owner'],

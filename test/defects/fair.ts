@@ -23,7 +23,7 @@ export const FAIR: readonly Defect[] = [
     breaks: 'a new decider assumes the highest level that the counts allow',
     edits: [
       {
-        file: 'src/core/limiter/fair/fair-levels.ts',
+        file: 'src/core/limiter/level/estimate.ts',
         find: '{ known: 0, highest }',
         replace: '{ known: highest, highest }',
       },
@@ -36,7 +36,7 @@ export const FAIR: readonly Defect[] = [
     breaks: 'after a split, the counts of the other side raise a bucket as if they were new',
     edits: [
       {
-        file: 'src/core/limiter/sync/bucket-correction.ts',
+        file: 'src/core/limiter/level/estimate.ts',
         find: '{ known: before.level, highest }',
         replace: '{ known: highest, highest }',
       },
@@ -49,9 +49,9 @@ export const FAIR: readonly Defect[] = [
     breaks: 'late counts of an earlier window fill the open one',
     edits: [
       {
-        file: 'src/core/limiter/sync/bucket-correction.ts',
-        find: 'recountWindow(store, key, limit, before, tokens, nowMs)',
-        replace: 'store.setLevel(key, limit, highest, nowMs)',
+        file: 'src/core/limiter/level/estimate.ts',
+        find: 'recountWindow(store, row, index, before, tokens, nowMs)',
+        replace: 'store.setLevel(row, index, highest, nowMs)',
       },
     ],
     scenarios: [HONEST_SWARM],

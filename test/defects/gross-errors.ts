@@ -51,20 +51,29 @@ export const GROSS_ERRORS: readonly GrossError[] = [
     edits: [
       {
         file: 'src/core/limiter/store/key-store.ts',
-        find: 'activateBucket(key: number, nowMs: number): void {',
-        replace: `activateBucket(key: number, nowMs: number): void {
+        find: '  clearElsewhere(key: number): void {',
+        replace: `  forgetCounts(key: number, nowMs: number): void {
     const { debits, credits } = this.rows(key)
     if (debits.some((row) => ![SELF, ELSEWHERE].includes(this.table.actor(row)))) {
       for (const row of [...debits, ...credits]) {
         this.#memory.actors.retain(this.table.actor(row))
         this.#clearCounts(row, nowMs)
       }
-    }`,
+    }
+  }
+  clearElsewhere(key: number): void {`,
       },
       {
-        file: 'src/core/limiter/sync/levels-transfer.ts',
-        find: 'store.table.setFlag(key, ACTING)',
-        replace: 'store.activateBucket(key, nowMs)',
+        file: 'src/core/limiter/level/take-over.ts',
+        find: 'startBuckets(store: KeyStore, row: number, nowMs: number): void {',
+        replace: `startBuckets(store: KeyStore, row: number, nowMs: number): void {
+  store.forgetCounts(row, nowMs)`,
+      },
+      {
+        file: 'src/core/limiter/level/transfer.ts',
+        find: 'store.table.setFlag(row, ACTING)',
+        replace: `store.table.clearFlag(row, ACTING)
+  decideFromNowOn(store, row, nowMs)`,
       },
     ],
     scenarios: ['kill-owner'],

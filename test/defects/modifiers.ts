@@ -19,7 +19,7 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'a new owner gives a lowered limit another burst',
     edits: [
       {
-        file: 'src/core/limiter/modifiers/lowered-limits.ts',
+        file: 'src/core/limiter/level/lowered-meters.ts',
         find: '? this.#countedLevel(row, index, weight, nowMs)',
         replace: '? 0',
       },
@@ -31,7 +31,7 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'tokens of a lowered limit weigh more in the written bucket, also after the adaptation',
     edits: [
       {
-        file: 'src/core/limiter/modifiers/lowered-limits.ts',
+        file: 'src/core/limiter/level/lowered-meters.ts',
         find: 'if (at < this.written.length) this.#store.setLevel(row, at, level, nowMs)',
         replace:
           'if (at < this.written.length) this.#store.setLevel(row, at, level + (this.limits[at] as Limit).tokenUnits, nowMs)',
@@ -44,7 +44,7 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'a check with a low priority can use the whole lowered burst',
     edits: [
       {
-        file: 'src/core/limiter/modifiers/lowered-limits.ts',
+        file: 'src/core/limiter/level/lowered-meters.ts',
         find: 'const LOW_PRIORITY_SHARE = 0.5',
         replace: 'const LOW_PRIORITY_SHARE = 1',
       },
@@ -145,7 +145,7 @@ export const MODIFIERS: readonly Defect[] = [
     breaks: 'a change of limits in a split forgets that tokens weigh more',
     edits: [
       {
-        file: 'src/core/limiter/changes/limit-change.ts',
+        file: 'src/core/limiter/level/share.ts',
         find: '  store.setPartitionMultiplier(row, weight, isExclusive)\n',
         replace:
           '  store.setPartitionMultiplier(row, weight, isExclusive)\n  if (isExclusive) return\n',

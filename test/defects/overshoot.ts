@@ -45,7 +45,7 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a report fills a bucket at most',
     edits: [
       {
-        file: 'src/core/limiter/overshoot/late-admission.ts',
+        file: 'src/core/limiter/level/late-report.ts',
         find: 'levelMax)',
         replace: 'limit.capacityUnits)',
       },

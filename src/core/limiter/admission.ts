@@ -1,11 +1,12 @@
-import { decideFromNowOn } from './changes/limit-change.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
+import { charge, type Levels } from './level/own-use.ts'
+import { endShare, liftShare } from './level/share.ts'
+import { decideFromNowOn } from './level/take-over.ts'
 import type { Limit } from './limit.ts'
 import { SELF } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
-import { liftShare } from './store/share-end.ts'
 
 /**
  * How much of the limit this node may enforce: the full limit, with or without a partition, or a
@@ -76,7 +77,7 @@ export function prepareKey(
   nowMs: number,
 ): PartitionLimit {
   decideFromNowOn(store, row, nowMs)
-  if (partitionLimit.type === 'unpartitioned') store.clearPartitionMultiplier(row, nowMs)
+  if (partitionLimit.type === 'unpartitioned') endShare(store, row, nowMs)
   else if (partitionLimit.type === 'full') liftShare(store, row, nowMs)
   else if (partitionLimit.type === 'share') {
     const { share, isExclusive } = partitionLimit
@@ -87,16 +88,8 @@ export function prepareKey(
 }
 
 /** The limits that a check must fit into, and their levels. */
-export type Meters = Pick<
-  KeyStore,
-  | 'limits'
-  | 'table'
-  | 'levels'
-  | 'setLevel'
-  | 'timeToFreeMs'
-  | 'replicatedLevel'
-  | 'recordAdmission'
->
+export type Meters = Levels &
+  Pick<KeyStore, 'table' | 'levels' | 'timeToFreeMs' | 'recordAdmission'>
 
 /** Like `decide`, for a key that `prepareKey` has prepared. */
 export function decideByLevels(
@@ -241,13 +234,13 @@ function admit(
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
     const before = levels[index] as number
-    const level = before + chargedUnits(limit, cost, partitionLimit)
+    const units = chargedUnits(limit, cost, partitionLimit)
     // With traffic shaping, the check waits until everything admitted before it has drained, in the
     // slowest of its limits.
     if (limit.isShaping && before > 0) {
       delayMs = Math.max(delayMs, store.timeToFreeMs(row, index, before, nowMs))
     }
-    if (cost > 0) store.setLevel(row, index, level, nowMs)
+    const level = cost > 0 ? charge(store, row, index, before, units, nowMs) : before
     const left = Math.max(0, remainingTokens(limit, before, partitionLimit) - cost)
     if (left >= remaining) continue
     tightest = index

@@ -1,6 +1,7 @@
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { isHistory } from './algorithms/history.ts'
 import type { KeyHash } from './key-hash.ts'
+import { charge } from './level/own-use.ts'
 import type { Limit } from './limit.ts'
 import type { LimitPolicy } from './policy.ts'
 import { SELF } from './store/actor-table.ts'
@@ -107,7 +108,7 @@ export function issueLease(
   store.issuedLeases.add(key, tokens, nowMs + forMs)
   for (const [index, { drainPerMs, tokenUnits }] of store.limits.entries()) {
     if (drainPerMs > 0) continue
-    store.setLevel(key, index, (levels[index] as number) + tokens * tokenUnits, nowMs)
+    charge(store, key, index, levels[index] as number, tokens * tokenUnits, nowMs)
   }
   return { tokens, forMs }
 }

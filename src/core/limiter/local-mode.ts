@@ -1,10 +1,11 @@
 import { adjust } from './adjustments/adjustment.ts'
 import { currentDecision, decide, type PartitionLimit, UNPARTITIONED } from './admission.ts'
-import { decideFromNowOn } from './changes/limit-change.ts'
 import { rememberedMs } from './changes/source-limit.ts'
 import type { TableRow } from './changes/use-elsewhere.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
+import { returnExcessFirst } from './level/refund.ts'
+import { decideFromNowOn } from './level/take-over.ts'
 import { createLimit, type Limit, limitOf } from './limit.ts'
 import type { Rule } from './policy.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -136,8 +137,7 @@ export function refundInLocalMode(
   adjust(store, others, 'refund', key, cost, nowMs)
   for (const [index, limit] of store.limits.entries()) {
     if (nowMs > changedMs + rememberedMs(limit)) continue
-    const counted = Math.min(before[index] as number, store.replicatedLevel(row, index, nowMs))
-    if (counted > store.level(row, index, nowMs)) store.setLevel(row, index, counted, nowMs)
+    returnExcessFirst({ store, row }, index, before[index] as number, nowMs)
   }
   return currentDecision(store, row, nowMs)
 }

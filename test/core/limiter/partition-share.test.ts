@@ -1,11 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
+import { applyLateCounts, levelsBeforeMerge } from '../../../src/core/limiter/level/late-counts.ts'
 import type { Algorithm, Calendar, LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import {
-  applyRemoteAdmissions,
-  levelsBeforeMerge,
-} from '../../../src/core/limiter/sync/bucket-correction.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { calendarNamed } from '../../../src/rules/values/calendar.ts'
 import {
@@ -195,7 +192,7 @@ describe('a late count', () => {
     const row = state.store.table.find(key.hi, key.lo)
     const before = levelsBeforeMerge(state.store, row, 0, NOW_MS)
     state.store.counters[0]?.clear(row)
-    applyRemoteAdmissions(state.store, row, 0, 0, before, NOW_MS)
+    applyLateCounts({ store: state.store, row }, 0, { tokens: 0, isCredit: false }, before, NOW_MS)
     expect(state.decide(key, 1, NOW_MS).type).toBe('allowed')
     expect(state.decide(key, 1, NOW_MS).type).toBe('refused')
   })

@@ -3,6 +3,7 @@ import { hasRoom } from '../admission.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { neededMs } from '../changes/source-limit.ts'
+import { charge } from '../level/own-use.ts'
 import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
@@ -35,7 +36,7 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
       const counted = (store.counters[index] as SlicedCounters).count(row, slice)
       store.raiseCount(row, index, slice, counted + tokens, nowMs)
     }
-    store.setLevel(key, index, level + tokens * unitsPerToken, nowMs)
+    charge(store, key, index, level, tokens * unitsPerToken, nowMs)
     most = Math.max(most, tokens)
   }
   if (most > 0) store.markDirty(key, most)

@@ -1,9 +1,8 @@
 import { hasBillingDay, SAME_PERIOD_SLICES } from '../algorithms/billing-window.ts'
-import { countedLevel } from '../algorithms/counted-level.ts'
 import { isHistory } from '../algorithms/history.ts'
+import { updateElsewhere } from '../changes/copied-use.ts'
 import { isDated } from '../changes/dated-use.ts'
 import { countedUnits } from '../changes/derived-level.ts'
-import { updateElsewhere } from '../changes/limit-change.ts'
 import type { HeldPermits } from '../changes/returned-permits.ts'
 import { isWindow, neededMs } from '../changes/source-limit.ts'
 import {
@@ -13,6 +12,7 @@ import {
   type TableRow,
   tokensInUse,
 } from '../changes/use-elsewhere.ts'
+import { type LimitUse, lowerLevel, lowerNextWindow } from '../level/refund.ts'
 import type { Limit } from '../limit.ts'
 import {
   creditEndedWindow,
@@ -21,7 +21,7 @@ import {
   tokensToCreditElsewhere,
 } from '../store/credit.ts'
 import { countsPermits, hasPermitsAndTokens, hasSameUnit, isMonthOrYear } from './permits.ts'
-import { type LimitUse, lowerLevel, type Refund, refundedLimits, tokensToCredit } from './refund.ts'
+import { type Refund, refundedLimits, tokensToCredit } from './refund.ts'
 
 /**
  * A refund for a key that had other limits before, and still has counts in their tables (`others`).
@@ -42,7 +42,7 @@ export function refundAcrossTables(
   writeCredits(place, uses, others, refund)
   updateElsewhere(place.store, place.row, others, nowMs, permits)
 
-  for (const use of uses) if (!use.hasWindowEnded) lowerLevel(place, use, refund)
+  for (const use of uses) if (!use.hasWindowEnded) lowerLevel(place, use, refund.cost, nowMs)
   for (const { use, before } of endedWindows) {
     lowerNextWindow(place, use, before - tokensElsewhere(place, use, others, nowMs), nowMs)
   }
@@ -254,19 +254,4 @@ function permitsAfter(
     const held = countedUnits(store, row, index, nowMs) - (isReturned ? cost : 0)
     return { held: Math.max(0, held), takenMs }
   })
-}
-
-/**
- * Use under former limits may count later than it happened. So the present window may contain
- * `tokens` of an ended one, and gets them back. Its level does not fall below its counts.
- */
-function lowerNextWindow(
-  { store, row }: TableRow,
-  { limit, index, level }: LimitUse,
-  tokens: number,
-  nowMs: number,
-): void {
-  if (tokens <= 0 || isHistory(limit) || limit.algorithm.derivesLevelFromCounts) return
-  const counted = countedLevel(limit, store, row, index, nowMs)
-  if (counted < level) store.setLevel(row, index, Math.max(counted, level - tokens), nowMs)
 }

@@ -1,11 +1,10 @@
 import { sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { countedLevel } from '../algorithms/counted-level.ts'
 import { isHistory } from '../algorithms/history.ts'
-import { uncountedTokens } from '../changes/derived-level.ts'
-import { isOverfilled } from '../changes/limit-change.ts'
+import { isOverfilled, uncountedTokens } from '../changes/derived-level.ts'
 import type { TableRow } from '../changes/use-elsewhere.ts'
+import { type LimitUse, lowerLevel } from '../level/refund.ts'
 import type { Limit } from '../limit.ts'
-import { creditEndedWindow, creditTokens, levelAfterReturn, mayBeInUse } from '../store/credit.ts'
+import { creditEndedWindow, creditTokens, mayBeInUse } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { PARTITION_MULTIPLIED } from '../store/key-table.ts'
 
@@ -23,20 +22,6 @@ export interface Refund {
   readonly appliesTo: (limit: Limit) => boolean
 }
 
-/** One limit of a key, as it is before a refund. */
-export interface LimitUse {
-  readonly limit: Limit
-  readonly index: number
-  /** Units in use. */
-  readonly level: number
-  /** Tokens of penalties that are in the level, but did not fit into the counts. */
-  readonly uncounted: number
-  /** Whether the tokens were taken in a window that has ended. Then they are free already. */
-  readonly hasWindowEnded: boolean
-  /** Whether the limit is a bucket, and the tokens are among those that have overfilled the key. */
-  readonly isOverfilledBucket: boolean
-}
-
 /** The usual case: all counts of the key are in the table of its present limits. */
 export function refundInOneTable(place: TableRow, refund: Refund): void {
   const { store, row } = place
@@ -48,7 +33,7 @@ export function refundInOneTable(place: TableRow, refund: Refund): void {
     }
     const tokens = Math.max(tokensToCredit(use, cost), tokensBeforePenalty(place, use, nowMs))
     creditTokens(store, row, use.index, Math.min(cost, tokens), nowMs, takenMs)
-    lowerLevel(place, use, refund)
+    lowerLevel(place, use, cost, nowMs)
   }
 }
 
@@ -100,24 +85,6 @@ function tokensBeforePenalty(
   let slice = limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
   for (; slice <= last; slice++) tokens += store.netCount(row, index, slice)
   return tokens
-}
-
-/** Sets the level after a refund. The credits must have been written. */
-export function lowerLevel(
-  { store, row }: TableRow,
-  { limit, index, level, isOverfilledBucket }: LimitUse,
-  { cost, nowMs }: Refund,
-): void {
-  if (isHistory(limit)) return
-  const units = cost * limit.tokenUnits
-  const weight = store.chargedMultiplier(row)
-  const left = Math.min(countedLevel(limit, store, row, index, nowMs), level - units)
-  store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
-  if (!isOverfilledBucket) return
-  // The tokens that did not fit into the bucket are returned first, and make no room. If 11,000 were
-  // reserved and the burst was lowered to 5,000, then 500 remain after 4,500 are settled.
-  const levelMin = Math.min(level, store.replicatedLevel(row, index, nowMs))
-  if (levelMin > store.level(row, index, nowMs)) store.setLevel(row, index, levelMin, nowMs)
 }
 
 /** Whether the key got limits after `takenMs` whose buckets had no room for all of its use. */

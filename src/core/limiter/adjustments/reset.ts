@@ -9,6 +9,7 @@ import {
 } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { sourceIndexOfKey, type TableRow } from '../changes/use-elsewhere.ts'
+import { clearLevels } from '../level/refund.ts'
 import type { Limit } from '../limit.ts'
 import { creditAll, inUseSinceMs } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -39,8 +40,7 @@ export function reset(
     }
   }
   store.clearElsewhere(row)
-  store.loweredLevels?.remove(row)
-  for (let index = 0; index < store.limits.length; index++) store.setLevel(row, index, 0, nowMs)
+  clearLevels(store, row, nowMs)
   // Sends the credits at once. Until they arrive, other nodes may repeat cached refusals.
   store.markDirty(row)
 }

@@ -1,4 +1,5 @@
 import type { KeyHash } from '../key-hash.ts'
+import { noteLastUse } from '../level/take-over.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
 import { copyCounts } from './inherited-counts.ts'
@@ -68,7 +69,7 @@ function copyKey({ source, target }: CopiedTable, key: KeyHash, nowMs: number): 
   const share = source.partitionShare(row)
   const copy = target.table.find(key.hi, key.lo)
   if (copy !== NO_ROW && !target.table.hasFlag(copy, ACTING)) {
-    target.setLastUse(copy, Math.max(lastUseMs(source, row, nowMs), target.bucketTimeMs(copy, 0)))
+    noteLastUse(target, copy, Math.max(lastUseMs(source, row, nowMs), target.bucketTimeMs(copy, 0)))
     if (share !== undefined) target.setPartitionMultiplier(copy, share.weight, share.isExclusive)
   }
   source.removeKey(row, nowMs)

@@ -58,3 +58,12 @@ export function levelUnder(
   const drained = Math.max(0, nowMs - lastUseMs) * drainPerMs
   return Math.ceil(Math.max(0, Math.min(folded, used - drained)))
 }
+
+/** Whether former limits have admitted more tokens than fit into one of the buckets. */
+export function isOverfilled(store: KeyStore, row: number, nowMs: number): boolean {
+  return store.limits.some(({ drainPerMs, tokenUnits }, index) => {
+    if (drainPerMs === 0) return false
+    const fitting = store.replicatedLevel(row, index, nowMs)
+    return countedUnits(store, row, index, nowMs) >= fitting + tokenUnits
+  })
+}

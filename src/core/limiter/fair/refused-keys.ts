@@ -62,3 +62,12 @@ export class RefusedKeys {
     if (this.recoveryMs(key) > 0) this.set(key, 0)
   }
 }
+
+/** Whether the rule has `on_partition: fair`, and the key has no recent refusal. */
+export function isWithinLimits(
+  store: { readonly refusedKeys: RefusedKeys | undefined },
+  row: number,
+  nowMs: number,
+): boolean {
+  return store.refusedKeys !== undefined && !store.refusedKeys.has(row, nowMs)
+}

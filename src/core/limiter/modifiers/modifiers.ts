@@ -8,12 +8,12 @@ import {
 } from '../admission.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
+import { loweredMeters } from '../level/lowered-meters.ts'
 import type { Limit } from '../limit.ts'
 import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from '../store/key-table.ts'
 import type { RuleState } from '../tables/rule-state.ts'
-import { loweredMeters } from './lowered-limits.ts'
 import { SlotRecord } from './slot-record.ts'
 import { applySlots, reserveSlot, tooLate, UNSURE_RETRY_MS } from './slots.ts'
 

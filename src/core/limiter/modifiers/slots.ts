@@ -1,9 +1,10 @@
-import { penalise } from '../adjustments/penalty.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { TableRow } from '../changes/use-elsewhere.ts'
 import { MAX_WAIT_MS } from '../check.ts'
 import type { Allowed, Decision, Refused } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
+import { charge, type Levels, matchSlots } from '../level/own-use.ts'
+import { takePenalty } from '../level/penalty.ts'
 import type { Limit } from '../limit.ts'
 import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -35,10 +36,7 @@ const FAST_REFILL_MS_MAX = MAX_WAIT_MS / 2
 
 /** The bucket of a key. While its limit is lowered, `meters` has a second one, which sets the pace. */
 export interface SlotBuckets extends TableRow {
-  readonly meters: Pick<
-    KeyStore,
-    'limits' | 'level' | 'setLevel' | 'timeToFreeMs' | 'replicatedLevel'
-  >
+  readonly meters: Levels & Pick<KeyStore, 'timeToFreeMs'>
 }
 
 export interface SlotUpdate {
@@ -84,14 +82,7 @@ export function applySlots(
     const units = isRaised ? Math.min(unitsOf(granted.burst + waiting), byTime) : byTime
     // A written bucket has refilled the tokens of slots that still wait for a lowered one.
     const least = mayLackSlots ? units : Math.min(units, unitsOf(waiting))
-    const level = meters.level(row, index, nowMs)
-    if (level < least) meters.setLevel(row, index, least, nowMs)
-    else if (units < unitsMax && !isFromCounts) {
-      // What the level has above `unitsMax` is not from slots, but from a penalty, for example.
-      const counted = meters.replicatedLevel(row, index, nowMs)
-      const left = Math.max(units + Math.max(0, level - unitsMax), counted)
-      meters.setLevel(row, index, Math.min(level, left), nowMs)
-    }
+    matchSlots(meters, row, index, { least, units, former: isFromCounts ? 0 : unitsMax }, nowMs)
     if (!setsPace) continue
     if (!isRaised || isQuestion) record.write(lastMs, granted)
     else record.write(Math.min(lastMs, slotAt(limit, units, nowMs)), present)
@@ -139,11 +130,12 @@ export function reserveSlot(
   nowMs: number,
 ): Decision {
   if (ownRow(slots, key, SELF, nowMs) === NO_ROW) return refusal
-  const levels = meters.limits.map(({ tokenUnits }, index) => {
-    return meters.level(row, index, nowMs) + store.partitionMultiplier(row) * cost * tokenUnits
-  })
-  penalise(store, key, cost, nowMs, true)
-  for (const [index, level] of levels.entries()) meters.setLevel(row, index, level, nowMs)
+  const before = meters.limits.map((_, index) => meters.level(row, index, nowMs))
+  const tokens = store.partitionMultiplier(row) * cost
+  takePenalty(store, row, cost, true, nowMs)
+  const levels = meters.limits.map(({ tokenUnits }, index) =>
+    charge(meters, row, index, before[index] as number, tokens * tokenUnits, nowMs),
+  )
   const last = paceIndexOf(meters.limits)
   const [limit, level] = [meters.limits[last] as Limit, levels[last] as number]
   const record = new SlotRecord(slots, key, nowMs)

@@ -1,10 +1,9 @@
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
-import { isWithinLimits } from '../fair/fair-levels.ts'
 import { type KeyHash, keyId } from '../key-hash.ts'
+import { assumesEmptyPast } from '../level/estimate.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ESTIMATED } from '../store/key-table.ts'
 
 /** A bucket was empty until `endMs`, for as long as `units` would have needed to drain. */
 interface Pause {
@@ -65,8 +64,7 @@ export class IdleTime {
   /** Call it before the level of the limit changes. */
   record(store: KeyStore, row: number, index: number, nowMs: number): void {
     const limit = store.limits[index] as Limit
-    // Under `on_partition: fair`, the bucket counts as empty while another node has decided the key.
-    if (isWithinLimits(store, row, nowMs) && store.table.hasFlag(row, ESTIMATED))
+    if (assumesEmptyPast(store, row, nowMs))
       this.#addPause(UNKNOWN_MS_MAX * limit.drainPerMs, store.bucketTimeMs(row, index))
     if (store.level(row, index, nowMs) > 0) return
     const [level, levelMs] = [store.bucketLevel(row, index), store.bucketTimeMs(row, index)]

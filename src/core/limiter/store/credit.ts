@@ -205,27 +205,6 @@ export function mayBeInUse(
 }
 
 /**
- * The level of a bucket after `units` were given back. `counted` is what is left in use by the
- * counts.
- *
- * In a partition a token costs more than one (`weight`), so a returned token makes room for a new
- * one. Tokens from before the partition have cost less. So the level stays at that of the counts or
- * above, and no token in a window costs more than a new one. A bucket that drains has no such
- * maximum, because the tokens have drained from the counts as well.
- */
-export function levelAfterReturn(
-  { drainPerMs }: Limit,
-  weight: number,
-  level: number,
-  units: number,
-  counted: number,
-): number {
-  const left = Math.max(0, Math.ceil(level - weight * units), counted)
-  if (weight === 1 || drainPerMs > 0) return left
-  return Math.min(left, Math.max(0, Math.ceil(weight * counted)))
-}
-
-/**
  * Gives back the counted tokens of one limit from the slice `first` on, including counts written by clocks
  * that are ahead.
  */

@@ -1,8 +1,8 @@
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { endUnusedShare } from '../level/share.ts'
 import { removeNextRow } from './actor-rows.ts'
 import type { KeyStore } from './key-store.ts'
 import { DIRTY, HEAD, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
-import { endUnusedShare } from './share-end.ts'
 
 /**
  * Checks the next `rowsMax` rows and removes expired data: expired counts, and keys whose buckets

@@ -1,4 +1,5 @@
 import type { Buckets, Limit } from '../algorithms/limit-algorithm.ts'
+import { addExpiredLeases } from '../level/own-use.ts'
 
 interface LeasePool {
   tokens: number
@@ -90,7 +91,7 @@ export class IssuedLeases {
   /** Moves expired leases into the bucket, from their expiry on. */
   expire(store: LeaseStore, key: number, nowMs: number): void {
     for (const { tokens, untilMs } of this.#takeExpired(key, nowMs)) {
-      addToBuckets(store, key, tokens, untilMs)
+      addExpiredLeases(store, key, tokens, untilMs)
     }
   }
 
@@ -138,25 +139,11 @@ export class IssuedLeases {
     this.expire(store, key, nowMs)
     const tokens = this.tokens(key)
     this.#pools.delete(key)
-    if (tokens > 0) addToBuckets(store, key, tokens, nowMs)
+    if (tokens > 0) addExpiredLeases(store, key, tokens, nowMs)
   }
 
   removeKey(key: number): void {
     this.#pools.delete(key)
-  }
-}
-
-/**
- * From `atMs` on, the leased tokens are in the buckets and drain like the others. Windows contain them
- * already, but must know that they may have been used until then.
- */
-function addToBuckets(store: LeaseStore, key: number, tokens: number, atMs: number): void {
-  for (const [index, limit] of store.limits.entries()) {
-    const { algorithm, drainPerMs, tokenUnits } = limit
-    const usedMs = drainPerMs > 0 ? atMs : atMs - 1
-    const leased = drainPerMs > 0 ? tokens * tokenUnits : 0
-    const level = algorithm.level(limit, store, key, index, usedMs) + leased
-    algorithm.setLevel(limit, store, key, index, level, usedMs)
   }
 }
 

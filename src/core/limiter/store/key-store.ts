@@ -11,10 +11,9 @@ import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { addActorRow, clearRow, initialiseRow, removeNextRow, updateDigest } from './actor-rows.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
-import { removeExtraCharges } from './extra-charges.ts'
 import type { IssuedLeases } from './issued-leases.ts'
 import type { Eviction, KeyMemory, KeyShare } from './key-memory.ts'
-import { ACTING, ESTIMATED, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import { ACTING, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
 import type { OverfilledKeys } from './overfilled-keys.ts'
@@ -25,8 +24,6 @@ import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
  * of the acting owner, never gossiped) and the sliced counts of every actor that admitted tokens
  * (replicated).
  *
- * Invariant: for a key with the ACTING flag, the bucket's level is never below the true level of
- * the stored counts. Every count that arrives late raises both.
  * `row-layout.ts` describes the memory of a row.
  */
 export class KeyStore implements Buckets {
@@ -204,6 +201,7 @@ export class KeyStore implements Buckets {
     return levels
   }
 
+  /** Only `level/` calls this and `setBucket`. */
   setLevel(key: number, index: number, level: number, nowMs: number): void {
     const limit = this.#limits[index] as Limit
     const inBucket = this.issuedLeases.levelWithoutLeases(this, key, index, level, nowMs)
@@ -270,35 +268,8 @@ export class KeyStore implements Buckets {
     this.#doubles[at + 1] = atMs
   }
 
-  /**
-   * From now on this node decides the key. Its bucket starts with the level of the counts. Before
-   * that, the bucket has level 0 and the time of the last use, if it is known.
-   */
-  activateBucket(key: number, nowMs: number): void {
-    for (let index = 0; index < this.limits.length; index++) {
-      const limit = this.limits[index] as Limit
-      limit.algorithm.initialiseBucket(limit, this, key, index, nowMs)
-    }
-    this.table.setFlag(key, ACTING)
-  }
-
-  /**
-   * This node does not decide the key any more, and may no longer receive the counts of other nodes
-   * for it. If it has to decide the key again, it must start from the counts: the bucket would lack
-   * the admissions that have expired by then. `lastUseMs`: none of the counted tokens was used later.
-   */
-  deactivateBucket(key: number, nowMs: number, lastUseMs = nowMs): void {
-    if (!this.table.hasFlag(key, ACTING)) return
-    this.clearPartitionMultiplier(key, nowMs)
-    this.table.clearFlag(key, ACTING | ESTIMATED)
-    // The counts contain the leased tokens.
-    this.#forgetDecisions(key)
-    this.setLastUse(key, lastUseMs)
-    this.clearElsewhere(key)
-  }
-
   /** Removes what only the decider of a key keeps beside its bucket. */
-  #forgetDecisions(key: number): void {
+  forgetDecisions(key: number): void {
     this.issuedLeases.removeKey(key)
     this.#memory.overfilledKeys.remove(key)
     this.refusedKeys?.remove(key)
@@ -330,16 +301,6 @@ export class KeyStore implements Buckets {
     if (row !== NO_ROW) for (const counters of this.counters) counters.clear(row)
   }
 
-  /**
-   * Records for a key that this node does not decide that no counted token was used after
-   * `lastUseMs`.
-   */
-  setLastUse(key: number, lastUseMs: number): void {
-    for (let index = 0; index < this.limits.length; index++) {
-      this.setBucket(key, index, 0, lastUseMs)
-    }
-  }
-
   /** From now on, each token of this key counts with this weight, until the partition ends. */
   setPartitionMultiplier(key: number, weight: number, isExclusive = false): void {
     this.table.setFlag(key, PARTITION_MULTIPLIED)
@@ -369,13 +330,9 @@ export class KeyStore implements Buckets {
     return this.#memory.admittedInPartition.get(key) ?? 0
   }
 
-  /** The partition has ended: removes the extra charges, so that only the counts remain. */
-  clearPartitionMultiplier(key: number, nowMs: number): void {
-    if (!this.table.hasFlag(key, PARTITION_MULTIPLIED)) return
+  removePartitionShare(key: number): void {
     this.table.clearFlag(key, PARTITION_MULTIPLIED)
-    this.#memory.loweredLevels?.endShare(key, this.limits, this.chargedMultiplier(key))
     this.#memory.removePartitionShare(key)
-    removeExtraCharges(this, key, nowMs)
   }
 
   /** Present if the rule has `on_partition: fair`. */
@@ -454,7 +411,7 @@ export class KeyStore implements Buckets {
   /** Removes a key with all its data. */
   removeKey(key: number, nowMs: number): void {
     this.#memory.removePartitionShare(key)
-    this.#forgetDecisions(key)
+    this.forgetDecisions(key)
     this.acknowledgements.removeKey(key)
     while (this.table.next(key) !== NO_ROW) removeNextRow(this, key, nowMs)
     clearRow(this, key, nowMs)

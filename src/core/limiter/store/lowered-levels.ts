@@ -9,7 +9,7 @@ const TIME = 1
 const LEVELS = 2
 
 /**
- * The levels of keys in their lowered buckets: see `lowered-limits.ts`. They exist only during an
+ * The levels of keys in their lowered buckets: see `lowered-meters.ts`. They exist only during an
  * adaptation, and only at the node that decides a key. The counts can replace them up to the burst.
  */
 export class LoweredLevels {

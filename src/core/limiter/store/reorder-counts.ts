@@ -1,7 +1,7 @@
+import { reorderBuckets } from '../level/other-limits.ts'
 import {
   areEqualRoles,
   inOrder,
-  type Order,
   orderBetween,
   type Roles,
   rolesOf,
@@ -9,7 +9,7 @@ import {
 } from '../tables/limit-roles.ts'
 import { reorderRings } from './actor-rows.ts'
 import type { KeyStore } from './key-store.ts'
-import { ACTING, NO_ROW } from './key-table.ts'
+import { NO_ROW } from './key-table.ts'
 
 /** Moves limits to other positions together with their counts and levels: see `limit-roles.ts`. */
 
@@ -42,12 +42,4 @@ export function reorderKey(shared: KeyStore, row: number, roles: Roles, nowMs: n
   const isOutdated = !areEqualRoles(rolesOf(limits), roles)
   const present = isOutdated && shared.hasUnknownLimits ? withRoles(shared.limits, roles) : limits
   if (present !== store.limits) store.withLimits(present).assignKey(row)
-}
-
-function reorderBuckets(store: KeyStore, row: number, order: Order): void {
-  if (!store.table.hasFlag(row, ACTING)) return
-  const buckets = order.map(
-    (from) => [store.bucketLevel(row, from), store.bucketTimeMs(row, from)] as const,
-  )
-  for (const [index, [level, atMs]] of buckets.entries()) store.setBucket(row, index, level, atMs)
 }

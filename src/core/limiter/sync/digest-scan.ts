@@ -2,9 +2,10 @@ import type { DigestBlock } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { digestBucketOf, mix } from '../../../../crdt/slice-digest.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
+import { leaveToPeer } from '../level/take-over.ts'
 import { type ActorTable, ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, ESTIMATED, HEAD, NO_ROW } from '../store/key-table.ts'
+import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
 
 /** Returns the digests that include an entry, by its key and the node that wrote it. */
 export type FindDigests = (hashHi: number, writer: NodeId) => readonly DigestBlock[]
@@ -32,10 +33,8 @@ export function scanRows(
   const { table } = store
   for (let key = fromRow; key < endRow; key++) {
     if (!table.hasFlag(key, HEAD)) continue
-    if (table.hasFlag(key, ACTING) && isHeld?.(table.hi(key)) === false) {
-      store.ofKey(key).deactivateBucket(key, nowMs)
-      table.setFlag(key, ESTIMATED)
-    }
+    if (table.hasFlag(key, ACTING) && isHeld?.(table.hi(key)) === false)
+      leaveToPeer(store.ofKey(key), key, nowMs)
     for (let row = key; row !== NO_ROW; row = table.next(row)) {
       const actor = table.actor(row)
       if (actor === ELSEWHERE) continue

@@ -1,24 +1,16 @@
 import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
-import type { KeyHash } from '../key-hash.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
+import { applyLateCounts, applyUseOfPeer, levelsBeforeMerge } from '../level/late-counts.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, CREDIT, ESTIMATED, NO_ROW } from '../store/key-table.ts'
+import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
 import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
-import {
-  applyAdmissionsOfHolders,
-  applyRemoteAdmissions,
-  applyRemoteCredits,
-  applyUseElsewhere,
-  levelsBeforeMerge,
-  reopenWindow,
-} from './bucket-correction.ts'
 import { mergeDates } from './merge-dates.ts'
 import { OverlappingEntries } from './overlapping-entries.ts'
 
@@ -127,7 +119,8 @@ export class CountsMerger {
     this.#result.raised += 1
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
     else this.#onUse(store.tableName, store.table.hi(key), store.table.lo(key))
-    if (!store.table.hasFlag(key, ACTING)) noteUse(store, key, tokens, isCredit, nowMs)
+    if (!store.table.hasFlag(key, ACTING))
+      applyUseOfPeer({ store, row: key }, tokens, isCredit, nowMs)
   }
 
   #dropOfKey({ eviction, table }: KeyStore, key: number, entries: number, nowMs: number): void {
@@ -209,7 +202,7 @@ export class CountsMerger {
     const place = { store: isActing ? store.ofKey(key) : store, row: key }
     const tokens = this.#applyEntry(place, row, block, at, nowMs)
     if (tokens > 0 && !isCredit) this.#onUse(block.rule, store.table.hi(key), store.table.lo(key))
-    if (!isActing && tokens > 0) noteUse(store, key, tokens, isCredit, nowMs)
+    if (!isActing && tokens > 0) applyUseOfPeer(place, tokens, isCredit, nowMs)
   }
 
   /**
@@ -310,10 +303,8 @@ export class CountsMerger {
       most = Math.max(most, tokens)
       if (isCredit) this.#onCredit(block.rule, store.table.hi(key), store.table.lo(key), nowMs)
       if (before === undefined) continue
-      if (isCredit) applyRemoteCredits(store, key, index, tokens, before, nowMs)
-      else if (isOfHolder) applyAdmissionsOfHolders(store, key, index, tokens, before, nowMs)
-      else applyRemoteAdmissions(store, key, index, tokens, before, nowMs)
-      if (!isCredit) reopenWindow({ store, row: key }, index, newest, before, nowMs)
+      const counts = { tokens, isCredit, isOfHolder, slice: newest }
+      applyLateCounts({ store, row: key }, index, counts, before, nowMs)
     }
     return most
   }
@@ -326,36 +317,6 @@ export class CountsMerger {
 function mayHaveOtherLimits(limit: Limit, slice: number): boolean {
   const { sinceMs = 0 } = limit
   return sinceMs > 0 && Number.isFinite(sinceMs) && slice <= sliceAt(limit, sinceMs)
-}
-
-/**
- * Another node has admitted tokens by these limits, or given them back. The limits that apply now
- * count this, too.
- */
-function noteUse(
-  store: KeyStore,
-  key: number,
-  tokens: number,
-  isCredit: boolean,
-  nowMs: number,
-): void {
-  if (!isCredit) store.setLastUse(key, nowMs)
-  store.table.setFlag(key, ESTIMATED)
-  const acting = decidingRow(store, key)
-  if (acting === undefined) return
-  const others = otherRows(store.ruleTables, acting.store, hashAt(store, key))
-  applyUseElsewhere(acting, others, tokens, isCredit, nowMs)
-}
-
-/** The same key in the table by whose limits this node decides it. */
-function decidingRow(store: KeyStore, key: number): TableRow | undefined {
-  if (store.ruleTables.length < 2) return undefined
-  const others = otherRows(store.ruleTables, store, hashAt(store, key))
-  return others.find((other) => other.store.table.hasFlag(other.row, ACTING))
-}
-
-function hashAt({ table }: KeyStore, key: number): KeyHash {
-  return { hi: table.hi(key), lo: table.lo(key) }
 }
 
 type MutableMergeResult = { -readonly [Field in keyof MergeResult]: MergeResult[Field] }

@@ -1,13 +1,9 @@
 import type { CountsBlock } from '../../../../crdt/counts.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { applyLateCounts, levelsBeforeMerge } from '../level/late-counts.ts'
 import { removeOverlaps } from '../store/compaction.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
-import {
-  applyRemoteAdmissions,
-  applyRemoteCredits,
-  levelsBeforeMerge,
-} from './bucket-correction.ts'
 import { mergeDates } from './merge-dates.ts'
 
 interface Entry {
@@ -54,11 +50,11 @@ export class OverlappingEntries {
     }))
     for (const entry of this.#entries) this.#addRow(entry, nowMs)
     removeOverlaps(store, key, nowMs)
-    const correct = isCredit ? applyRemoteCredits : applyRemoteAdmissions
     let most = 0
     for (const [index, { tokens, levels }] of before.entries()) {
       const added = this.#tokens(index, nowMs) - tokens
-      if (added > 0 && levels !== undefined) correct(store, key, index, added, levels, nowMs)
+      if (added > 0 && levels !== undefined)
+        applyLateCounts({ store, row: key }, index, { tokens: added, isCredit }, levels, nowMs)
       most = Math.max(most, added)
     }
     return most

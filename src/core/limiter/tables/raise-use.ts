@@ -12,6 +12,7 @@ import {
   usedElsewhere,
 } from '../changes/use-elsewhere.ts'
 import type { KeyHash } from '../key-hash.ts'
+import { noteLastUse, stopDeciding } from '../level/take-over.ts'
 import type { Limit } from '../limit.ts'
 import type { Limiter } from '../limiter.ts'
 import { SELF } from '../store/actor-table.ts'
@@ -86,7 +87,7 @@ export function raiseUse(
   // The next check derives the levels from the counts, as a new owner does.
   for (const { store: other, row } of rowsOf(target)) {
     if (other.table.hasFlag(row, ACTING))
-      other.deactivateBucket(row, nowMs, lastUseMs(other, row, nowMs))
+      stopDeciding(other, row, nowMs, lastUseMs(other, row, nowMs))
   }
   const key = store.ensureKey(target.hash.hi, target.hash.lo, SELF, nowMs)
   if (key === NO_ROW) return undefined
@@ -103,7 +104,7 @@ export function raiseUse(
     if (store.dates && dates && node === CARRIER.node && incarnation === CARRIER.incarnation)
       store.dates.raise(row, combineDates(store.dates.dating, [store.dates.get(row), dates]))
   }
-  store.setLastUse(key, Math.max(...usedMs))
+  noteLastUse(store, key, Math.max(...usedMs))
   return { store, row: key }
 }
 

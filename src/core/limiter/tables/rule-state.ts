@@ -4,7 +4,6 @@ import { hasPermits } from '../adjustments/permits.ts'
 import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
 import { setBillingDay } from '../algorithms/billing-window.ts'
 import type { CalendarSource } from '../algorithms/calendars.ts'
-import { decideFromNowOn } from '../changes/limit-change.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
 import { validateCheck, validateQuota } from '../check-validation.ts'
@@ -18,6 +17,7 @@ import {
   issueLease,
   type LeaseRequest,
 } from '../leasing.ts'
+import { decideFromNowOn } from '../level/take-over.ts'
 import type { Limit } from '../limit.ts'
 import {
   decideInLocalMode,

@@ -5,11 +5,11 @@ import type {
 import type { InFlightCheck } from '../../../../cluster/routing/in-flight-check.ts'
 import { type PartitionLimit, UNPARTITIONED } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
-import { isWithinLimits, raiseEstimates } from '../../limiter/fair/fair-levels.ts'
-import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
+import { isWithinLimits, recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
+import { isExact, raiseEstimates } from '../../limiter/level/estimate.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
-import { ACTING, ALLOTTED, ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
+import { ALLOTTED, NO_ROW } from '../../limiter/store/key-table.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import type { RefusalGossip } from './refusal-gossip.ts'
 
@@ -43,8 +43,7 @@ export function adoptRefusal(
   const store = state.claim(key, nowMs)
   const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
   if (row === NO_ROW || !isWithinLimits(store, row, nowMs - UNNOTICED_MS)) return
-  const isExact = store.table.hasFlag(row, ACTING) && !store.table.hasFlag(row, ESTIMATED)
-  if (isExact && ofSide.type === 'unpartitioned') return
+  if (isExact(store, row) && ofSide.type === 'unpartitioned') return
   store.refusedKeys?.set(row, recoveryMs)
   raiseEstimates(store, row, nowMs)
 }

@@ -1,11 +1,8 @@
 import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { countedUnits } from '../../limiter/changes/derived-level.ts'
-import type { Limit } from '../../limiter/limit.ts'
+import { uncountedMsOf } from '../../limiter/level/transfer.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { IdleTimes, KeyHistory } from '../../limiter/overshoot/idle-times.ts'
-import type { KeyStore } from '../../limiter/store/key-store.ts'
-import { PARTITION_MULTIPLIED } from '../../limiter/store/key-table.ts'
 
 /** Of the keys without a debt. For further ones, a late report counts from a later time. */
 const KEYS_MAX = 2_048
@@ -41,17 +38,13 @@ export function takeHistories(
       if (!time || !limit?.drainPerMs || !time.isFor(limit)) return []
       if (store === undefined) time.recordUnused(nowMs)
       else time.record(store, row, index, nowMs)
-      const isExact = store !== undefined && !store.table.hasFlag(row, PARTITION_MULTIPLIED)
-      const uncounted = isExact
-        ? store.level(row, index, nowMs) - unitsByCounts(store, row, index, nowMs)
-        : 0
       const history: BucketHistory = {
         rule,
         hashHi: key.hi,
         hashLo: key.lo,
         index,
         atMs: nowMs,
-        uncountedMs: Math.max(0, Math.ceil(uncounted / limit.drainPerMs)),
+        uncountedMs: store === undefined ? 0 : uncountedMsOf({ store, row }, index, nowMs),
         pauses: time.export(nowMs),
       }
       return { to: nextOwner(key.hi) as NodeId, history }
@@ -61,10 +54,4 @@ export function takeHistories(
 
 function isQuiet({ times, tokens }: KeyHistory): boolean {
   return times.every((time) => time === undefined || tokens < QUIET_BURST_SHARE * time.burst)
-}
-
-/** The level with which a new owner begins if it has only the counts. */
-export function unitsByCounts(store: KeyStore, row: number, index: number, nowMs: number): number {
-  const { debtUnitsMax } = store.limits[index] as Limit
-  return Math.min(debtUnitsMax, countedUnits(store, row, index, nowMs))
 }

@@ -1,19 +1,18 @@
 import type { Action } from '../../../../cluster/message.ts'
 import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { decideFromNowOn } from '../../limiter/changes/limit-change.ts'
-import { isWithinLimits } from '../../limiter/fair/fair-levels.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
+import { bookLateAdmission, prepareForReports } from '../../limiter/level/late-report.ts'
+import { takeUncounted } from '../../limiter/level/transfer.ts'
 import { IdleTimes, type KeyIdleTimes } from '../../limiter/overshoot/idle-times.ts'
-import { bookLateAdmission } from '../../limiter/overshoot/late-admission.ts'
 import { overshootAmong } from '../../limiter/overshoot/overshoot-limits.ts'
 import { UnusedReturns } from '../../limiter/overshoot/unused-returns.ts'
 import { SELF } from '../../limiter/store/actor-table.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
-import { ESTIMATED, NO_ROW } from '../../limiter/store/key-table.ts'
+import { NO_ROW } from '../../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
-import { takeHistories, unitsByCounts } from './bucket-transfer.ts'
+import { takeHistories } from './bucket-transfer.ts'
 import { otherNodes } from './caps.ts'
 import type { KeyLister } from './key-lister.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
@@ -108,19 +107,12 @@ export class OvershootOwner {
   ): { readonly row: number; readonly idleTimes: KeyIdleTimes } | undefined {
     const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
     if (row === NO_ROW) return undefined
-    decideFromNowOn(store, row, nowMs)
-    if (isWithinLimits(store, row, nowMs)) store.clearPartitionMultiplier(row, nowMs)
     store.overshoot = overshootAmong(
       overshootLimits,
       otherNodes(this.#dependencies.replica.membership),
     )
     const idleTimes = this.#idleTimes.of(rule.name, store, key, cost, nowMs)
-    for (let index = 0; index < idleTimes.length; index++) {
-      idleTimes[index]?.record(store, row, index, nowMs)
-      // Twice as many, because the cluster may just have shrunk.
-      idleTimes[index]?.trim(2 * store.overshoot)
-    }
-    store.table.clearFlag(row, ESTIMATED)
+    prepareForReports(store, row, idleTimes, nowMs)
     return { row, idleTimes }
   }
 
@@ -146,10 +138,7 @@ export class OvershootOwner {
     const store = state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, 0, nowMs)
     if (use === undefined) return
-    // Counts that arrive later raise the level themselves.
-    const owed = unitsByCounts(store, use.row, index, nowMs) + uncountedMs * limit.drainPerMs
-    const level = Math.max(owed, store.level(use.row, index, nowMs))
-    store.setLevel(use.row, index, level, nowMs)
+    const level = takeUncounted({ store, row: use.row }, index, uncountedMs, nowMs)
     time?.onRaised(level, nowMs)
     this.#lister.update(state, store, key, nowMs)
   }

@@ -1,9 +1,11 @@
 import { lowestFold } from '../../../../crdt/fold.ts'
 import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { countedSince } from '../algorithms/counted-level.ts'
+import { countedLevel, countedSince } from '../algorithms/counted-level.ts'
 import { firstSliceSinceOpening, setWindow } from '../algorithms/first-hit-window.ts'
 import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
+import { isWithinLimits } from '../fair/refused-keys.ts'
 import type { Limit } from '../limit.ts'
 import { ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -15,13 +17,33 @@ import { ACTING, ALLOTTED, ESTIMATED } from '../store/key-table.ts'
  * `on_partition: fair` assumes the lowest one, unless the key is among the `RefusedKeys`.
  */
 
+/** The level of a bucket and its fold, in units, before counts were merged. */
+export interface LevelsBeforeMerge {
+  readonly level: number
+  readonly replicatedLevel: number
+  readonly bucketMs: number
+}
+
 export function isFairBucket({ refusedKeys, limits }: KeyStore, index: number): boolean {
   return refusedKeys !== undefined && (limits[index] as Limit).drainPerMs > 0
 }
 
-/** Whether the rule has `on_partition: fair`, and the key has no recent refusal. */
-export function isWithinLimits({ refusedKeys }: KeyStore, row: number, nowMs: number): boolean {
-  return refusedKeys !== undefined && !refusedKeys.has(row, nowMs)
+/** Whether this node decides the key, and no level of it is an estimate. */
+export function isExact({ table }: KeyStore, row: number): boolean {
+  return table.hasFlag(row, ACTING) && !table.hasFlag(row, ESTIMATED)
+}
+
+/** Whether the buckets count as empty for the time in which another node has decided the key. */
+export function assumesEmptyPast(store: KeyStore, row: number, nowMs: number): boolean {
+  return isWithinLimits(store, row, nowMs) && store.table.hasFlag(row, ESTIMATED)
+}
+
+/** The level that this node assumes if it knows only the counts. */
+export function assumedLevel(store: KeyStore, row: number, index: number, nowMs: number): number {
+  const limit = store.limits[index] as Limit
+  return limit.drainPerMs > 0 && isWithinLimits(store, row, nowMs)
+    ? lowestLevel(store, row, index, nowMs)
+    : countedLevel(limit, store, row, index, nowMs)
 }
 
 /** The lowest level of a bucket that its counts allow, in units. */
@@ -53,6 +75,23 @@ function firstStartMs({ table, actors }: KeyStore, rows: readonly number[]): num
     const isOfProcess = actor !== ELSEWHERE && incarnation > 0
     return isOfProcess ? Math.min(firstMs, startOfIncarnation(incarnation)) : firstMs
   }, Number.POSITIVE_INFINITY)
+}
+
+/** Late counts have added `tokens`, so the level is between that of `before` and `highest`. */
+export function estimateRise(
+  store: KeyStore,
+  row: number,
+  index: number,
+  before: LevelsBeforeMerge,
+  { tokens, highest }: { readonly tokens: number; readonly highest: number },
+  nowMs: number,
+): void {
+  const { opensOnFirstHit } = (store.limits[index] as Limit).algorithm
+  if (isFairBucket(store, index))
+    estimateBucket(store, row, index, { known: before.level, highest }, nowMs)
+  else if (opensOnFirstHit && isWithinLimits(store, row, nowMs))
+    recountWindow(store, row, index, before, tokens, nowMs)
+  else store.setLevel(row, index, highest, nowMs)
 }
 
 /**
@@ -90,24 +129,27 @@ export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number):
 export function raiseEstimates(store: KeyStore, row: number, nowMs: number): void {
   if (!store.table.hasFlag(row, ACTING) || !store.table.hasFlag(row, ESTIMATED)) return
   for (const [index, { drainPerMs }] of store.limits.entries()) {
-    const [known, highest] = [
-      store.level(row, index, nowMs),
-      store.replicatedLevel(row, index, nowMs),
-    ]
+    const known = store.level(row, index, nowMs)
+    const highest = store.replicatedLevel(row, index, nowMs)
     if (drainPerMs > 0) estimateBucket(store, row, index, { known, highest }, nowMs)
   }
 }
 
-/** The tokens that the counts show for a first-hit window that has opened at `openedMs`. */
-export function countedInWindow(
-  store: KeyStore,
-  row: number,
+/**
+ * The most tokens in a transferred window that has opened at `openedMs`. If this node's clock is behind, its fold
+ * still has a slice of the previous window that the sender's lacks. Other policies count that slice, too.
+ */
+export function windowTokensMax(
+  { store, row }: TableRow,
   index: number,
+  sent: number,
   openedMs: number,
   nowMs: number,
 ): number {
+  if (!isWithinLimits(store, row, nowMs)) return Number.POSITIVE_INFINITY
   const limit = store.limits[index] as Limit
-  return countedSince(limit, store, row, index, firstSliceSinceOpening(limit, openedMs, nowMs))
+  const first = firstSliceSinceOpening(limit, openedMs, nowMs)
+  return Math.max(sent, countedSince(limit, store, row, index, first))
 }
 
 /**
@@ -115,11 +157,11 @@ export function countedInWindow(
  * in it, or it would hold the use of more than one period. If this node knows of no earlier window, they have
  * opened this one.
  */
-export function recountWindow(
+function recountWindow(
   store: KeyStore,
   row: number,
   index: number,
-  before: { readonly level: number; readonly replicatedLevel: number },
+  before: LevelsBeforeMerge,
   tokens: number,
   nowMs: number,
 ): void {

@@ -1,15 +1,37 @@
-import { countPenalty } from '../adjustments/penalty.ts'
 import { sliceOfEarlierUse } from '../algorithms/billing-window.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
+import { isWithinLimits } from '../fair/refused-keys.ts'
 import type { Limit } from '../limit.ts'
+import { type IdleTime, idleSince, type KeyIdleTimes } from '../overshoot/idle-times.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import type { IdleTime, KeyIdleTimes } from './idle-times.ts'
+import { ESTIMATED } from '../store/key-table.ts'
+import { estimateBucket } from './estimate.ts'
+import { countPenalty } from './penalty.ts'
+import { endShare } from './share.ts'
+import { decideFromNowOn } from './take-over.ts'
 
 /** A check that another node has admitted. */
 interface LateAdmission {
   /** For each limit. */
   readonly costs: readonly number[]
   readonly admittedMs: number
+}
+
+/** Call it before a key with `overshoot` takes tokens. It records what a late report needs to know. */
+export function prepareForReports(
+  store: KeyStore,
+  row: number,
+  idleTimes: KeyIdleTimes,
+  nowMs: number,
+): void {
+  decideFromNowOn(store, row, nowMs)
+  if (isWithinLimits(store, row, nowMs)) endShare(store, row, nowMs)
+  for (let index = 0; index < idleTimes.length; index++) {
+    idleTimes[index]?.record(store, row, index, nowMs)
+    // Twice as many, because the cluster may just have shrunk.
+    idleTimes[index]?.trim(2 * store.overshoot)
+  }
+  store.table.clearFlag(row, ESTIMATED)
 }
 
 /**
@@ -55,6 +77,26 @@ export function bookLateAdmission(
   }
   store.dirtyKeys.onLateCount(nowMs - admittedMs)
   store.markAdmitted(row, Math.max(...costs))
+}
+
+/** This node admits a check that has waited since `admittedMs`: see `delayed-check.ts`. */
+export function bookDelayedCheck(
+  store: KeyStore,
+  row: number,
+  cost: number,
+  admittedMs: number,
+  nowMs: number,
+): void {
+  const { limits } = store
+  const before = store.levels(row, nowMs).slice()
+  const idleTimes = idleSince(limits, admittedMs, nowMs)
+  bookLateAdmission(store, row, { costs: limits.map(() => cost), admittedMs }, idleTimes, nowMs)
+  // Each check assumes an empty bucket for its wait. The counts show when many of them cannot all be right.
+  for (const [index, { drainPerMs, tokenUnits }] of limits.entries()) {
+    const known = store.level(row, index, nowMs)
+    const highest = (before[index] as number) + cost * tokenUnits
+    if (drainPerMs > 0) estimateBucket(store, row, index, { known, highest }, nowMs)
+  }
 }
 
 /**

@@ -1,9 +1,21 @@
 import type { SlicedTokens } from '../../../../crdt/sliced-counter.ts'
+import { tokensSince } from '../../../../crdt/window-fold.ts'
+import { setBillingDay } from '../algorithms/billing-window.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
+import { firstSliceInWindow } from '../algorithms/sliding-window.ts'
+import { writeElsewhere } from '../changes/copied-use.ts'
+import { isOverfilled } from '../changes/derived-level.ts'
+import { isBucket, sourceIndexAmong } from '../changes/source-limit.ts'
+import { hasDebts, type TableRow, unpaidTokens } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
-import { isBucket, sourceIndexAmong } from './source-limit.ts'
-import { hasDebts, type TableRow, unpaidTokens } from './use-elsewhere.ts'
+import type { KeyShare } from '../store/key-memory.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, ESTIMATED } from '../store/key-table.ts'
+import type { Order } from '../tables/limit-roles.ts'
+import { isExact } from './estimate.ts'
+import { applyShare, endShare } from './share.ts'
+import { markOverfilledInLocalMode, noteLastUse, startBuckets, stopDeciding } from './take-over.ts'
 
 /**
  * When the limits of a key change, its new buckets come from the counts. The counts know times only by
@@ -21,6 +33,18 @@ export interface FormerBucket {
   readonly bucketMs: number
   /** Tokens of debts that are not paid. A higher burst has room for them, but does not pay them. */
   readonly owed: number
+}
+
+/** What new limits take over from the former limits of a key. */
+export interface FormerUse {
+  /** For each new limit, the use that its own counts lack. */
+  readonly elsewhere: readonly SlicedTokens[]
+  /** The exact levels, if this node has decided the key by the full limits. */
+  readonly buckets: readonly FormerBucket[]
+  /** The time of the last use in any table, or 0. */
+  readonly lastMs: number
+  readonly share: KeyShare | undefined
+  readonly billingDay: number | undefined
 }
 
 /** Whether the counts alone could give a key much higher levels than it has. */
@@ -48,11 +72,67 @@ export function bucketsOf(
   })
 }
 
+/** The key leaves the limits of `former` for those of `next`. `places`: the key in all its tables. */
+export function endFormerBuckets(
+  next: TableRow,
+  former: TableRow | undefined,
+  places: readonly TableRow[],
+  nowMs: number,
+): void {
+  // Other limits alone are no reason to assume the lowest levels.
+  if (former && isExact(former.store, former.row)) next.store.table.clearFlag(next.row, ESTIMATED)
+  if (former) stopDeciding(former.store, former.row, nowMs)
+  // After a change of the rule, a row that this node no longer decides can still have a share.
+  for (const { store, row } of places) endShare(store, row, nowMs)
+}
+
+/** Gives each limit the level that follows from its own counts and from the former use. */
+export function startUnderOtherLimits(place: TableRow, former: FormerUse, nowMs: number): void {
+  const { store, row } = place
+  const { elsewhere, buckets, lastMs, share, billingDay } = former
+  const firstUsesMs = elsewhere.map((used, at) =>
+    firstUseMs(store.limits[at] as Limit, used, nowMs),
+  )
+  const tokensElsewhere = sumOfAll(elsewhere)
+  const levelsMax = writeElsewhere(store, row, elsewhere, nowMs)
+  noteLastUse(store, row, lastMs)
+  startBuckets(store, row, nowMs)
+  carryDebts(place, elsewhere, lastMs, nowMs)
+  for (const [index, most] of levelsMax.entries()) {
+    if (store.level(row, index, nowMs) > most) store.setLevel(row, index, most, nowMs)
+  }
+  for (const [index, limit] of store.limits.entries()) {
+    // A window opens with the key's first use, even if other limits admitted that.
+    const openedMs = firstUsesMs[index] as number
+    if (!limit.algorithm.opensOnFirstHit || openedMs >= store.bucketTimeMs(row, index)) continue
+    const level = Math.floor(store.bucketLevel(row, index))
+    setWindow(limit, store, row, index, level, { openedMs, usedMs: lastMs })
+  }
+  // `writeElsewhere` has removed the tokens that do not fit into a bucket.
+  if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs))
+    store.overfilledKeys.add(row, nowMs)
+  if (billingDay !== undefined) setBillingDay(store, row, billingDay)
+  continueBuckets(place, buckets, lastMs, nowMs)
+  markOverfilledInLocalMode(place, nowMs)
+  if (share !== undefined) applyShare(place, share, lastMs || nowMs, nowMs)
+}
+
+function sumOfAll(elsewhere: readonly SlicedTokens[]): number {
+  return elsewhere.reduce((sum, used) => sum + tokensSince(used, used.first), 0)
+}
+
+/** The first use within the length of a window. Infinite if there is none. */
+function firstUseMs(limit: Limit, { first, tokens }: SlicedTokens, nowMs: number): number {
+  const oldest = firstSliceInWindow(limit, nowMs)
+  const at = tokens.findIndex((used, index) => used > 0 && first + index >= oldest)
+  return at < 0 ? Number.POSITIVE_INFINITY : (first + at + 1) * limit.sliceMs
+}
+
 /**
  * Raises new buckets by the debts in other tables, which have drained since `lastUseMs`. The caller
  * lowers them to the level of the counts.
  */
-export function carryDebts(
+function carryDebts(
   { store, row }: TableRow,
   elsewhere: readonly SlicedTokens[],
   lastUseMs: number,
@@ -137,4 +217,13 @@ export function countsLike(former: Limit, limit: Limit): boolean {
 
 export function haveEqualBursts(one: Limit, other: Limit): boolean {
   return one.capacityUnits === other.capacityUnits
+}
+
+/** The limits of a key change their order. */
+export function reorderBuckets(store: KeyStore, row: number, order: Order): void {
+  if (!store.table.hasFlag(row, ACTING)) return
+  const buckets = order.map(
+    (from) => [store.bucketLevel(row, from), store.bucketTimeMs(row, from)] as const,
+  )
+  for (const [index, [level, atMs]] of buckets.entries()) store.setBucket(row, index, level, atMs)
 }

@@ -1,26 +1,14 @@
-import { countedLevel } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
-import { updateElsewhere } from '../changes/limit-change.ts'
-import { hasDebts, type TableRow } from '../changes/use-elsewhere.ts'
-import {
-  estimateBucket,
-  isFairBucket,
-  isWithinLimits,
-  lowestLevel,
-  recountWindow,
-} from '../fair/fair-levels.ts'
+import { updateElsewhere } from '../changes/copied-use.ts'
+import { hasDebts, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
-import { levelAfterReturn } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, ESTIMATED } from '../store/key-table.ts'
+import { assumedLevel, estimateRise, type LevelsBeforeMerge } from './estimate.ts'
+import { levelAfterReturn } from './refund.ts'
+import { noteLastUse } from './take-over.ts'
 
 /** Updates a decider's bucket when it receives late admissions or credits of other nodes. */
-
-/** The level of a bucket and its fold, in units, before counts were merged. */
-export interface LevelsBeforeMerge {
-  readonly level: number
-  readonly replicatedLevel: number
-  readonly bucketMs: number
-}
 
 export function levelsBeforeMerge(
   store: KeyStore,
@@ -33,6 +21,30 @@ export function levelsBeforeMerge(
     replicatedLevel: store.replicatedLevel(key, limit, nowMs),
     bucketMs: store.bucketTimeMs(key, limit),
   }
+}
+
+/** Tokens of one limit that have just been merged into the counts. */
+interface LateCounts {
+  readonly tokens: number
+  /** They were given back. */
+  readonly isCredit: boolean
+  /** Holders of allotments have admitted them during a partition. */
+  readonly isOfHolder?: boolean
+  /** The newest slice with such tokens, if it is known. */
+  readonly slice?: number
+}
+
+export function applyLateCounts(
+  place: TableRow,
+  index: number,
+  counts: LateCounts,
+  before: LevelsBeforeMerge,
+  nowMs: number,
+): void {
+  if (counts.isCredit) subtractCredits(place, index, counts.tokens, before, nowMs)
+  else addAdmissions(place, index, counts, before, nowMs)
+  if (!counts.isCredit && counts.slice !== undefined)
+    reopenWindow(place, index, counts.slice, before, nowMs)
 }
 
 /**
@@ -50,30 +62,28 @@ export function levelsBeforeMerge(
  *
  * A debt is remembered up to what drains while counts are kept, so a key is never refused for
  * longer than that (invariant 16).
- *
- * `on_partition: fair` may take a lower level: see `fair-levels.ts`.
  */
-export function applyRemoteAdmissions(
-  store: KeyStore,
-  key: number,
-  limit: number,
-  tokens: number,
+function addAdmissions(
+  { store, row }: TableRow,
+  index: number,
+  { tokens, isOfHolder }: LateCounts,
   before: LevelsBeforeMerge,
   nowMs: number,
 ): void {
-  const { tokenUnits, debtUnitsMax, algorithm } = store.limits[limit] as Limit
-  const weight = store.partitionMultiplier(key)
-  store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
-  const folded = store.replicatedLevel(key, limit, nowMs)
+  const { tokenUnits, debtUnitsMax } = store.limits[index] as Limit
+  const weight = store.partitionMultiplier(row)
+  store.loweredLevels?.add(row, index, store.limits, weight * tokens, nowMs)
+  const levelMax = Math.max(before.level, debtUnitsMax)
+  const byTokens = Math.min(levelMax, Math.ceil(before.level + weight * tokens * tokenUnits))
+  if (isOfHolder) {
+    // The fold drains at the full rate, while this side has only a share and its holders admit all the time.
+    store.setLevel(row, index, byTokens, nowMs)
+    return
+  }
+  const folded = store.replicatedLevel(row, index, nowMs)
   const byFold = before.level + weight * Math.max(0, folded - before.replicatedLevel)
-  const byTokens = before.level + weight * tokens * tokenUnits
-  const raised = Math.ceil(Math.min(byTokens, Math.max(byFold, folded)))
-  const highest = Math.min(raised, Math.max(before.level, debtUnitsMax))
-  if (isFairBucket(store, limit))
-    estimateBucket(store, key, limit, { known: before.level, highest }, nowMs)
-  else if (algorithm.opensOnFirstHit && isWithinLimits(store, key, nowMs))
-    recountWindow(store, key, limit, before, tokens, nowMs)
-  else store.setLevel(key, limit, highest, nowMs)
+  const highest = Math.min(byTokens, Math.ceil(Math.max(byFold, folded)))
+  estimateRise(store, row, index, before, { tokens, highest }, nowMs)
 }
 
 /**
@@ -81,7 +91,7 @@ export function applyRemoteAdmissions(
  * which was counted in `slice`, opens it again. This moves the start back to that slice: otherwise
  * `countedLevel` would take the tokens for those of the previous window.
  */
-export function reopenWindow(
+function reopenWindow(
   { store, row }: TableRow,
   index: number,
   slice: number,
@@ -98,66 +108,52 @@ export function reopenWindow(
 }
 
 /**
- * Adds the tokens that holders of allotments have admitted during a partition, in full.
- * `applyRemoteAdmissions` would add too few: it relies on the fold, which drains at the full rate,
- * while this side has only a share of the rate and its holders admit all the time.
- */
-export function applyAdmissionsOfHolders(
-  store: KeyStore,
-  key: number,
-  limit: number,
-  tokens: number,
-  { level }: LevelsBeforeMerge,
-  nowMs: number,
-): void {
-  const { tokenUnits, debtUnitsMax } = store.limits[limit] as Limit
-  const weight = store.partitionMultiplier(key)
-  store.loweredLevels?.add(key, limit, store.limits, weight * tokens, nowMs)
-  const raised = Math.ceil(level + weight * tokens * tokenUnits)
-  store.setLevel(key, limit, Math.min(raised, Math.max(level, debtUnitsMax)), nowMs)
-}
-
-/**
  * Subtracts tokens that another node has given back. The level does not fall below that of the
  * counts. During a partition, tokens have the same weight as above. Then the level falls only as
  * the fold does, because credits may arrive before the admissions that they cancel.
  */
-export function applyRemoteCredits(
-  store: KeyStore,
-  key: number,
+function subtractCredits(
+  { store, row }: TableRow,
   index: number,
   tokens: number,
   before: LevelsBeforeMerge,
   nowMs: number,
 ): void {
   const limit = store.limits[index] as Limit
-  const weight = store.chargedMultiplier(key)
-  const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(key, index, nowMs))
+  const weight = store.chargedMultiplier(row)
+  const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(row, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
-  store.loweredLevels?.add(key, index, store.limits, -units / limit.tokenUnits, nowMs)
-  const isLowest = limit.drainPerMs > 0 && isWithinLimits(store, key, nowMs)
-  const counted = isLowest
-    ? lowestLevel(store, key, index, nowMs)
-    : countedLevel(limit, store, key, index, nowMs)
+  store.loweredLevels?.add(row, index, store.limits, -units / limit.tokenUnits, nowMs)
+  const counted = assumedLevel(store, row, index, nowMs)
   const lowered = levelAfterReturn(limit, weight, before.level, units, counted)
-  store.setLevel(key, index, Math.min(before.level, lowered), nowMs)
+  store.setLevel(row, index, Math.min(before.level, lowered), nowMs)
 }
 
 /**
- * The same for tokens that were admitted (`isCredit`: given back) by other limits of the key. Their
- * table already contains the counts.
+ * Late counts for a row that this node does not decide. If it decides the key by other limits, these count
+ * the tokens, too.
  */
-export function applyUseElsewhere(
-  { store, row }: TableRow,
-  others: readonly TableRow[],
+export function applyUseOfPeer(
+  source: TableRow,
   tokens: number,
   isCredit: boolean,
   nowMs: number,
 ): void {
+  const { table, ruleTables } = source.store
+  if (!isCredit) noteLastUse(source.store, source.row, nowMs)
+  table.setFlag(source.row, ESTIMATED)
+  if (ruleTables.length < 2) return
+  const key = { hi: table.hi(source.row), lo: table.lo(source.row) }
+  const acting = otherRows(ruleTables, source.store, key).find(({ store, row }) =>
+    store.table.hasFlag(row, ACTING),
+  )
+  if (acting === undefined) return
+  const { store, row } = acting
+  const others = otherRows(ruleTables, store, key)
   const before = store.limits.map((_, index) => levelsBeforeMerge(store, row, index, nowMs))
   const counted = updateElsewhere(store, row, others, nowMs)
-  const apply = isCredit ? applyRemoteCredits : applyRemoteAdmissions
-  for (const [index, levels] of before.entries()) apply(store, row, index, tokens, levels, nowMs)
+  for (const [index, levels] of before.entries())
+    applyLateCounts(acting, index, { tokens, isCredit }, levels, nowMs)
   if (isCredit || !others.some(hasDebts)) return
   // The fold of this table does not know which of the copied tokens are debts.
   for (const [index, { level }] of before.entries()) {

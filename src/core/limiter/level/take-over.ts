@@ -1,0 +1,69 @@
+import { rememberedMs } from '../changes/source-limit.ts'
+import type { TableRow } from '../changes/use-elsewhere.ts'
+import { hasExtendedHorizon, type Limit } from '../limit.ts'
+import type { KeyStore } from '../store/key-store.ts'
+import { ACTING, ESTIMATED } from '../store/key-table.ts'
+import { estimateNewBuckets } from './estimate.ts'
+import { applyShare, endShare } from './share.ts'
+
+/** From now on this node decides the key. A partition share stays, even if the limits have changed. */
+export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): void {
+  if (store.table.hasFlag(row, ACTING)) return
+  const share = store.partitionShare(row)
+  const lastMs = store.bucketTimeMs(row, 0) || nowMs
+  startBuckets(store, row, nowMs)
+  markOverfilledInLocalMode({ store, row }, nowMs)
+  if (share !== undefined && share.weight !== 1) applyShare({ store, row }, share, lastMs, nowMs)
+}
+
+/** Each bucket starts with the level of the counts. */
+export function startBuckets(store: KeyStore, row: number, nowMs: number): void {
+  for (let index = 0; index < store.limits.length; index++) {
+    const limit = store.limits[index] as Limit
+    limit.algorithm.initialiseBucket(limit, store, row, index, nowMs)
+  }
+  store.table.setFlag(row, ACTING)
+  estimateNewBuckets(store, row, nowMs)
+}
+
+/**
+ * This node does not decide the key any more, and may no longer receive the counts of other nodes
+ * for it. If it has to decide the key again, it must start from the counts: the bucket would lack
+ * the admissions that have expired by then. `lastUseMs`: none of the counted tokens was used later.
+ */
+export function stopDeciding(store: KeyStore, row: number, nowMs: number, lastUseMs = nowMs): void {
+  if (!store.table.hasFlag(row, ACTING)) return
+  endShare(store, row, nowMs)
+  store.table.clearFlag(row, ACTING | ESTIMATED)
+  // The counts contain the leased tokens.
+  store.forgetDecisions(row)
+  noteLastUse(store, row, lastUseMs)
+  store.clearElsewhere(row)
+}
+
+/** Like `stopDeciding`, because another node decides the key. */
+export function leaveToPeer(store: KeyStore, row: number, nowMs: number): void {
+  stopDeciding(store, row, nowMs)
+  store.table.setFlag(row, ESTIMATED)
+}
+
+/** For a key that this node does not decide: no counted token was used after `lastUseMs`. */
+export function noteLastUse(store: KeyStore, row: number, lastUseMs: number): void {
+  for (let index = 0; index < store.limits.length; index++)
+    store.setBucket(row, index, 0, lastUseMs)
+}
+
+/**
+ * In local mode the counts keep up to two bursts, so `isOverfilled` misses a smaller excess. It shows
+ * when a full bucket is below the counts, and matters for as long as the counts are kept.
+ */
+export function markOverfilledInLocalMode({ store, row }: TableRow, nowMs: number): void {
+  for (let index = 0; index < store.limits.length; index++) {
+    const limit = store.limits[index] as Limit
+    if (!hasExtendedHorizon(limit)) continue
+    const fitting = Math.max(limit.capacityUnits, store.level(row, index, nowMs))
+    // The counts have whole tokens, and a part of one may have drained.
+    if (store.replicatedLevel(row, index, nowMs) > fitting + limit.tokenUnits / 2)
+      store.overfilledKeys.add(row, nowMs, rememberedMs(limit))
+  }
+}
