@@ -106,11 +106,12 @@ export const COUNTING: readonly Defect[] = [
       },
       {
         file: 'src/core/limiter/sync/merge-counts.ts',
-        find: 'applyLateCounts({ store, row: key }, index, counts, before, nowMs)',
-        replace: `const told = entries.slice(start + skip, cursor).reduce((sum, count) => sum + count, 0)
-      const replicatedLevel = store.replicatedLevel(key, index, nowMs) - told * limit.tokenUnits
-      if (isCredit || isOfHolder) applyLateCounts({ store, row: key }, index, counts, before, nowMs)
-      else applyLateCounts({ store, row: key }, index, { ...counts, tokens: told }, { ...before, replicatedLevel }, nowMs)`,
+        find: 'if (before) applyLateCounts(',
+        replace: `if (before && !isCredit && !isOfHolder) {
+        const told = entries.slice(start + skip, cursor).reduce((sum, count) => sum + count, 0)
+        const replicatedLevel = store.replicatedLevel(key, index, nowMs) - told * limit.tokenUnits
+        applyLateCounts({ ...before, replicatedLevel }, { tokens: told, isCredit, slice: newest }, nowMs)
+      } else if (before) applyLateCounts(`,
       },
     ],
     scenarios: ['crash-and-restart', 'pause-owner', 'kill-owner'],

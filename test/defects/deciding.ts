@@ -70,8 +70,8 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/level/late-counts.ts',
-        find: 'estimateRise(store,',
-        replace: 'if (tokens < 0) estimateRise(store,',
+        find: 'estimateRise(before,',
+        replace: 'if (tokens < 0) estimateRise(before,',
       },
     ],
     scenarios: ['flapping-split', 'pause-owner'],

@@ -50,7 +50,7 @@ export const FAIR: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/level/estimate.ts',
-        find: 'recountWindow(store, row, index, before, tokens, nowMs)',
+        find: 'recountWindow(before, tokens, nowMs)',
         replace: 'store.setLevel(row, index, highest, nowMs)',
       },
     ],

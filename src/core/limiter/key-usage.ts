@@ -12,7 +12,7 @@ import {
 import { neededMs } from './changes/source-limit.ts'
 import { type TableRow, usedElsewhere } from './changes/use-elsewhere.ts'
 import type { KeyHash } from './key-hash.ts'
-import { countedWithCopies } from './level/share.ts'
+import { levelWithoutShare } from './level/share.ts'
 import type { Limit } from './limit.ts'
 import { netCountHere } from './store/credit.ts'
 import type { KeyStore } from './store/key-store.ts'
@@ -55,9 +55,8 @@ export function usageOf(
  * each token is charged three times.
  */
 export function unitsInUse(store: KeyStore, row: number, index: number, nowMs: number): number {
-  const level = store.level(row, index, nowMs)
-  if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return level
-  return Math.min(level, countedWithCopies(store, row, index, nowMs))
+  if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return store.level(row, index, nowMs)
+  return levelWithoutShare({ store, row, index }, nowMs)
 }
 
 /**

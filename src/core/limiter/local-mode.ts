@@ -137,7 +137,7 @@ export function refundInLocalMode(
   adjust(store, others, 'refund', key, cost, nowMs)
   for (const [index, limit] of store.limits.entries()) {
     if (nowMs > changedMs + rememberedMs(limit)) continue
-    returnExcessFirst({ store, row }, index, before[index] as number, nowMs)
+    returnExcessFirst({ store, row, index }, before[index] as number, nowMs)
   }
   return currentDecision(store, row, nowMs)
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
-import { applyLateCounts, levelsBeforeMerge } from '../../../src/core/limiter/level/late-counts.ts'
+import { applyLateCounts, beforeMerge } from '../../../src/core/limiter/level/late-counts.ts'
 import type { Algorithm, Calendar, LimitPolicy } from '../../../src/core/limiter/policy.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { calendarNamed } from '../../../src/rules/values/calendar.ts'
@@ -190,9 +190,9 @@ describe('a late count', () => {
     const key = state.hash('key')
     for (let taken = 0; taken < 99; taken++) state.decide(key, 1, NOW_MS)
     const row = state.store.table.find(key.hi, key.lo)
-    const before = levelsBeforeMerge(state.store, row, 0, NOW_MS)
+    const before = beforeMerge({ store: state.store, row }, 0, NOW_MS)
     state.store.counters[0]?.clear(row)
-    applyLateCounts({ store: state.store, row }, 0, { tokens: 0, isCredit: false }, before, NOW_MS)
+    applyLateCounts(before, { tokens: 0, isCredit: false }, NOW_MS)
     expect(state.decide(key, 1, NOW_MS).type).toBe('allowed')
     expect(state.decide(key, 1, NOW_MS).type).toBe('refused')
   })

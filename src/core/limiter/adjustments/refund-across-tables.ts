@@ -37,14 +37,14 @@ export function refundAcrossTables(
   const permits = permitsAfter(place, uses, refund)
   const endedWindows = uses
     .filter((use) => use.hasWindowEnded)
-    .map((use) => ({ use, before: tokensElsewhere(place, use, others, nowMs) }))
+    .map((use) => ({ use, before: tokensElsewhere(use, others, nowMs) }))
 
   writeCredits(place, uses, others, refund)
   updateElsewhere(place.store, place.row, others, nowMs, permits)
 
-  for (const use of uses) if (!use.hasWindowEnded) lowerLevel(place, use, refund.cost, nowMs)
+  for (const use of uses) if (!use.hasWindowEnded) lowerLevel(use, refund.cost, nowMs)
   for (const { use, before } of endedWindows) {
-    lowerNextWindow(place, use, before - tokensElsewhere(place, use, others, nowMs), nowMs)
+    lowerNextWindow(use, before - tokensElsewhere(use, others, nowMs), nowMs)
   }
 }
 
@@ -102,13 +102,13 @@ function creditUseElsewhere(
     const isFree = isHistory(use.limit) || use.hasWindowEnded
     const tokens = isFree ? 0 : tokensToCreditElsewhere(store, row, use.index, cost, nowMs, takenMs)
     const sinceMs = tokens > 0 ? inUseSinceMs(store, row, use.index, nowMs) : nowMs
-    return { use, tokens, sinceMs, before: tokensElsewhere(place, use, tables, nowMs) }
+    return { use, tokens, sinceMs, before: tokensElsewhere(use, tables, nowMs) }
   })
   const most = Math.max(...parts.map(({ tokens }) => tokens))
   const earliestMs = Math.min(...parts.map(({ sinceMs }) => sinceMs))
   const total = creditTables(place, tables, most, refund, earliestMs)
   const byLimit = parts.map(({ use, tokens, before }) => {
-    return Math.max(tokens, before - tokensElsewhere(place, use, tables, nowMs))
+    return Math.max(tokens, before - tokensElsewhere(use, tables, nowMs))
   })
   return { total, byLimit }
 }
@@ -232,13 +232,8 @@ function byLastUse(
 }
 
 /** The tokens of other tables that a limit counts. */
-function tokensElsewhere(
-  { store, row }: TableRow,
-  { index }: LimitUse,
-  others: readonly TableRow[],
-  nowMs: number,
-): number {
-  return tokensInUse(store, row, index, others, nowMs).elsewhere
+function tokensElsewhere(use: LimitUse, others: readonly TableRow[], nowMs: number): number {
+  return tokensInUse(use.store, use.row, use.index, others, nowMs).elsewhere
 }
 
 /** The permits that the key holds after the refund, by the index of their limit: see `returned-permits.ts`. */

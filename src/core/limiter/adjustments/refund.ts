@@ -31,9 +31,9 @@ export function refundInOneTable(place: TableRow, refund: Refund): void {
       creditEndedWindow(store, row, use.index, cost, nowMs, takenMs as number)
       continue
     }
-    const tokens = Math.max(tokensToCredit(use, cost), tokensBeforePenalty(place, use, nowMs))
+    const tokens = Math.max(tokensToCredit(use, cost), tokensBeforePenalty(use, nowMs))
     creditTokens(store, row, use.index, Math.min(cost, tokens), nowMs, takenMs)
-    lowerLevel(place, use, cost, nowMs)
+    lowerLevel(use, cost, nowMs)
   }
 }
 
@@ -50,6 +50,8 @@ export function refundedLimits(
   const uses = store.limits.map((limit, index): LimitUse => {
     const uncounted = isMultiplied ? 0 : uncountedTokens(place, index, others, nowMs)
     return {
+      store,
+      row,
       limit,
       index,
       level: store.level(row, index, nowMs),
@@ -75,8 +77,7 @@ export function tokensToCredit({ limit, level, uncounted }: LimitUse, cost: numb
  * come before the uncounted ones of that penalty. 0 for other limits.
  */
 function tokensBeforePenalty(
-  { store, row }: TableRow,
-  { limit, index, uncounted }: LimitUse,
+  { store, row, limit, index, uncounted }: LimitUse,
   nowMs: number,
 ): number {
   if (uncounted === 0 || !limit.algorithm.derivesLevelFromCounts) return 0

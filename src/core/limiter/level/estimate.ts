@@ -17,11 +17,22 @@ import { ACTING, ALLOTTED, ESTIMATED } from '../store/key-table.ts'
  * `on_partition: fair` assumes the lowest one, unless the key is among the `RefusedKeys`.
  */
 
-/** The level of a bucket and its fold, in units, before counts were merged. */
-export interface LevelsBeforeMerge {
+/** One limit of a key. */
+export interface KeyLimit extends TableRow {
+  readonly index: number
+}
+
+/** Its level and its fold, in units, before counts were merged. */
+export interface BeforeMerge extends KeyLimit {
   readonly level: number
   readonly replicatedLevel: number
   readonly bucketMs: number
+}
+
+/** The level is at least `known` and at most `highest`. */
+interface LevelRange {
+  readonly known: number
+  readonly highest: number
 }
 
 export function isFairBucket({ refusedKeys, limits }: KeyStore, index: number): boolean {
@@ -39,7 +50,7 @@ export function assumesEmptyPast(store: KeyStore, row: number, nowMs: number): b
 }
 
 /** The level that this node assumes if it knows only the counts. */
-export function assumedLevel(store: KeyStore, row: number, index: number, nowMs: number): number {
+export function assumedLevel({ store, row, index }: KeyLimit, nowMs: number): number {
   const limit = store.limits[index] as Limit
   return limit.drainPerMs > 0 && isWithinLimits(store, row, nowMs)
     ? lowestLevel(store, row, index, nowMs)
@@ -79,32 +90,26 @@ function firstStartMs({ table, actors }: KeyStore, rows: readonly number[]): num
 
 /** Late counts have added `tokens`, so the level is between that of `before` and `highest`. */
 export function estimateRise(
-  store: KeyStore,
-  row: number,
-  index: number,
-  before: LevelsBeforeMerge,
-  { tokens, highest }: { readonly tokens: number; readonly highest: number },
+  before: BeforeMerge,
+  tokens: number,
+  highest: number,
   nowMs: number,
 ): void {
+  const { store, row, index } = before
   const { opensOnFirstHit } = (store.limits[index] as Limit).algorithm
-  if (isFairBucket(store, index))
-    estimateBucket(store, row, index, { known: before.level, highest }, nowMs)
+  if (isFairBucket(store, index)) estimateBucket(before, { known: before.level, highest }, nowMs)
   else if (opensOnFirstHit && isWithinLimits(store, row, nowMs))
-    recountWindow(store, row, index, before, tokens, nowMs)
+    recountWindow(before, tokens, nowMs)
   else store.setLevel(row, index, highest, nowMs)
 }
 
-/**
- * Sets a bucket that has at least the level `known` and at most `highest`. Even a refused key owes only what
- * is certain, so the end of a split causes no gap of refusals.
- */
+/** Even a refused key owes only what is certain, so the end of a split causes no gap of refusals. */
 export function estimateBucket(
-  store: KeyStore,
-  row: number,
-  index: number,
-  { known, highest }: { readonly known: number; readonly highest: number },
+  bucket: KeyLimit,
+  { known, highest }: LevelRange,
   nowMs: number,
 ): void {
+  const { store, row, index } = bucket
   const { capacityUnits } = store.limits[index] as Limit
   const ifRefused = isWithinLimits(store, row, nowMs) ? 0 : Math.min(highest, capacityUnits)
   const assumed = store.table.hasFlag(row, ALLOTTED) ? highest : ifRefused
@@ -121,7 +126,7 @@ export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number):
     if (drainPerMs === 0) continue
     const highest = store.level(row, index, nowMs)
     store.setLevel(row, index, 0, nowMs)
-    estimateBucket(store, row, index, { known: 0, highest }, nowMs)
+    estimateBucket({ store, row, index }, { known: 0, highest }, nowMs)
   }
 }
 
@@ -131,7 +136,7 @@ export function raiseEstimates(store: KeyStore, row: number, nowMs: number): voi
   for (const [index, { drainPerMs }] of store.limits.entries()) {
     const known = store.level(row, index, nowMs)
     const highest = store.replicatedLevel(row, index, nowMs)
-    if (drainPerMs > 0) estimateBucket(store, row, index, { known, highest }, nowMs)
+    if (drainPerMs > 0) estimateBucket({ store, row, index }, { known, highest }, nowMs)
   }
 }
 
@@ -140,8 +145,7 @@ export function raiseEstimates(store: KeyStore, row: number, nowMs: number): voi
  * still has a slice of the previous window that the sender's lacks. Other policies count that slice, too.
  */
 export function windowTokensMax(
-  { store, row }: TableRow,
-  index: number,
+  { store, row, index }: KeyLimit,
   sent: number,
   openedMs: number,
   nowMs: number,
@@ -157,14 +161,8 @@ export function windowTokensMax(
  * in it, or it would hold the use of more than one period. If this node knows of no earlier window, they have
  * opened this one.
  */
-function recountWindow(
-  store: KeyStore,
-  row: number,
-  index: number,
-  before: LevelsBeforeMerge,
-  tokens: number,
-  nowMs: number,
-): void {
+function recountWindow(before: BeforeMerge, tokens: number, nowMs: number): void {
+  const { store, row, index } = before
   const limit = store.limits[index] as Limit
   const [isOpen, ownOpenedMs] = [before.level > 0, store.bucketTimeMs(row, index)]
   let first = firstSliceInWindow(limit, nowMs)

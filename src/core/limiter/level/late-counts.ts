@@ -2,25 +2,17 @@ import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/copied-use.ts'
 import { hasDebts, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
-import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED } from '../store/key-table.ts'
-import { assumedLevel, estimateRise, type LevelsBeforeMerge } from './estimate.ts'
+import { assumedLevel, type BeforeMerge, estimateRise } from './estimate.ts'
 import { levelAfterReturn } from './refund.ts'
 import { noteLastUse } from './take-over.ts'
 
 /** Updates a decider's bucket when it receives late admissions or credits of other nodes. */
 
-export function levelsBeforeMerge(
-  store: KeyStore,
-  key: number,
-  limit: number,
-  nowMs: number,
-): LevelsBeforeMerge {
-  return {
-    level: store.level(key, limit, nowMs),
-    replicatedLevel: store.replicatedLevel(key, limit, nowMs),
-    bucketMs: store.bucketTimeMs(key, limit),
-  }
+export function beforeMerge({ store, row }: TableRow, index: number, nowMs: number): BeforeMerge {
+  const level = store.level(row, index, nowMs)
+  const replicatedLevel = store.replicatedLevel(row, index, nowMs)
+  return { store, row, index, level, replicatedLevel, bucketMs: store.bucketTimeMs(row, index) }
 }
 
 /** Tokens of one limit that have just been merged into the counts. */
@@ -34,17 +26,12 @@ interface LateCounts {
   readonly slice?: number
 }
 
-export function applyLateCounts(
-  place: TableRow,
-  index: number,
-  counts: LateCounts,
-  before: LevelsBeforeMerge,
-  nowMs: number,
-): void {
-  if (counts.isCredit) subtractCredits(place, index, counts.tokens, before, nowMs)
-  else addAdmissions(place, index, counts, before, nowMs)
-  if (!counts.isCredit && counts.slice !== undefined)
-    reopenWindow(place, index, counts.slice, before, nowMs)
+export function applyLateCounts(before: BeforeMerge, counts: LateCounts, nowMs: number): void {
+  if (counts.isCredit) subtractCredits(before, counts.tokens, nowMs)
+  else {
+    addAdmissions(before, counts, nowMs)
+    if (counts.slice !== undefined) reopenWindow(before, counts.slice, nowMs)
+  }
 }
 
 /**
@@ -64,12 +51,11 @@ export function applyLateCounts(
  * longer than that (invariant 16).
  */
 function addAdmissions(
-  { store, row }: TableRow,
-  index: number,
+  before: BeforeMerge,
   { tokens, isOfHolder }: LateCounts,
-  before: LevelsBeforeMerge,
   nowMs: number,
 ): void {
+  const { store, row, index } = before
   const { tokenUnits, debtUnitsMax } = store.limits[index] as Limit
   const weight = store.partitionMultiplier(row)
   store.loweredLevels?.add(row, index, store.limits, weight * tokens, nowMs)
@@ -83,7 +69,7 @@ function addAdmissions(
   const folded = store.replicatedLevel(row, index, nowMs)
   const byFold = before.level + weight * Math.max(0, folded - before.replicatedLevel)
   const highest = Math.min(byTokens, Math.ceil(Math.max(byFold, folded)))
-  estimateRise(store, row, index, before, { tokens, highest }, nowMs)
+  estimateRise(before, tokens, highest, nowMs)
 }
 
 /**
@@ -91,13 +77,8 @@ function addAdmissions(
  * which was counted in `slice`, opens it again. This moves the start back to that slice: otherwise
  * `countedLevel` would take the tokens for those of the previous window.
  */
-function reopenWindow(
-  { store, row }: TableRow,
-  index: number,
-  slice: number,
-  before: LevelsBeforeMerge,
-  nowMs: number,
-): void {
+function reopenWindow(before: BeforeMerge, slice: number, nowMs: number): void {
+  const { store, row, index } = before
   const limit = store.limits[index] as Limit
   if (!limit.algorithm.opensOnFirstHit || before.level > 0) return
   const openedMs = Math.min(nowMs, store.bucketTimeMs(row, index), (slice + 1) * limit.sliceMs)
@@ -112,19 +93,14 @@ function reopenWindow(
  * counts. During a partition, tokens have the same weight as above. Then the level falls only as
  * the fold does, because credits may arrive before the admissions that they cancel.
  */
-function subtractCredits(
-  { store, row }: TableRow,
-  index: number,
-  tokens: number,
-  before: LevelsBeforeMerge,
-  nowMs: number,
-): void {
+function subtractCredits(before: BeforeMerge, tokens: number, nowMs: number): void {
+  const { store, row, index } = before
   const limit = store.limits[index] as Limit
   const weight = store.chargedMultiplier(row)
   const fall = Math.max(0, before.replicatedLevel - store.replicatedLevel(row, index, nowMs))
   const units = weight === 1 ? tokens * limit.tokenUnits : fall
   store.loweredLevels?.add(row, index, store.limits, -units / limit.tokenUnits, nowMs)
-  const counted = assumedLevel(store, row, index, nowMs)
+  const counted = assumedLevel(before, nowMs)
   const lowered = levelAfterReturn(limit, weight, before.level, units, counted)
   store.setLevel(row, index, Math.min(before.level, lowered), nowMs)
 }
@@ -150,13 +126,12 @@ export function applyUseOfPeer(
   if (acting === undefined) return
   const { store, row } = acting
   const others = otherRows(ruleTables, store, key)
-  const before = store.limits.map((_, index) => levelsBeforeMerge(store, row, index, nowMs))
+  const before = store.limits.map((_, index) => beforeMerge(acting, index, nowMs))
   const counted = updateElsewhere(store, row, others, nowMs)
-  for (const [index, levels] of before.entries())
-    applyLateCounts(acting, index, { tokens, isCredit }, levels, nowMs)
+  for (const one of before) applyLateCounts(one, { tokens, isCredit }, nowMs)
   if (isCredit || !others.some(hasDebts)) return
   // The fold of this table does not know which of the copied tokens are debts.
-  for (const [index, { level }] of before.entries()) {
+  for (const { index, level } of before) {
     const { drainPerMs, tokenUnits, debtUnitsMax } = store.limits[index] as Limit
     const owed = Math.min(level + tokens * tokenUnits, counted[index] ?? 0, debtUnitsMax)
     if (drainPerMs > 0 && owed > store.level(row, index, nowMs))

@@ -5,7 +5,7 @@ import type { Limit } from '../limit.ts'
 import { type IdleTime, idleSince, type KeyIdleTimes } from '../overshoot/idle-times.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ESTIMATED } from '../store/key-table.ts'
-import { estimateBucket } from './estimate.ts'
+import { estimateBucket, type KeyLimit } from './estimate.ts'
 import { countPenalty } from './penalty.ts'
 import { endShare } from './share.ts'
 import { decideFromNowOn } from './take-over.ts'
@@ -63,7 +63,7 @@ export function bookLateAdmission(
       if (isInWindow) store.setLevel(row, index, level + units, nowMs)
     } else if (limit.algorithm.opensOnFirstHit) {
       count(0)
-      const openedMs = openingOf(store, row, index, idleTime, admittedMs, nowMs)
+      const openedMs = openingOf({ store, row, index }, idleTime, admittedMs, nowMs)
       if (openedMs !== undefined)
         setWindow(limit, store, row, index, level + units, { openedMs, usedMs: nowMs })
     } else {
@@ -95,7 +95,7 @@ export function bookDelayedCheck(
   for (const [index, { drainPerMs, tokenUnits }] of limits.entries()) {
     const known = store.level(row, index, nowMs)
     const highest = (before[index] as number) + cost * tokenUnits
-    if (drainPerMs > 0) estimateBucket(store, row, index, { known, highest }, nowMs)
+    if (drainPerMs > 0) estimateBucket({ store, row, index }, { known, highest }, nowMs)
   }
 }
 
@@ -104,9 +104,7 @@ export function bookDelayedCheck(
  * the admission itself. Undefined if this window has closed.
  */
 function openingOf(
-  store: KeyStore,
-  row: number,
-  index: number,
+  { store, row, index }: KeyLimit,
   { closedMs }: IdleTime,
   admittedMs: number,
   nowMs: number,

@@ -13,7 +13,7 @@ import type { KeyShare } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED } from '../store/key-table.ts'
 import type { Order } from '../tables/limit-roles.ts'
-import { isExact } from './estimate.ts'
+import { isExact, type KeyLimit } from './estimate.ts'
 import { applyShare, endShare } from './share.ts'
 import { markOverfilledInLocalMode, noteLastUse, startBuckets, stopDeciding } from './take-over.ts'
 
@@ -165,7 +165,7 @@ export function continueBuckets(
   nowMs: number,
 ): void {
   for (const [index, limit] of store.limits.entries()) {
-    if (limit.drainPerMs > 0) limitDebt({ store, row }, index, buckets, nowMs)
+    if (limit.drainPerMs > 0) limitDebt({ store, row, index }, buckets, nowMs)
     const former = buckets.find((bucket) => countsLike(bucket.limit, limit))
     if (former === undefined || limit.algorithm.derivesLevelFromCounts) continue
     const isComplete = former.limit.capacityUnits >= limit.capacityUnits
@@ -182,17 +182,12 @@ export function continueBuckets(
  * A bucket owes no more tokens than the former one. The counts still contain debts that are paid, and
  * these would return under a slower limit.
  */
-function limitDebt(
-  place: TableRow,
-  index: number,
-  buckets: readonly FormerBucket[],
-  nowMs: number,
-): void {
-  const { store, row } = place
+function limitDebt(bucket: KeyLimit, buckets: readonly FormerBucket[], nowMs: number): void {
+  const { store, row, index } = bucket
   const limit = store.limits[index] as Limit
   const level = store.level(row, index, nowMs)
   if (level <= limit.capacityUnits) return
-  const formerLimits = buckets.map((bucket) => bucket.limit)
+  const formerLimits = buckets.map((former) => former.limit)
   const at = sourceIndexAmong(limit, formerLimits, isBucket)
   if (at === undefined) return
   const { owed } = buckets[at] as FormerBucket

@@ -1,13 +1,12 @@
 import { countedLevel } from '../algorithms/counted-level.ts'
 import { isHistory } from '../algorithms/history.ts'
-import type { TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
+import type { KeyLimit } from './estimate.ts'
 
 /** One limit of a key, as it is before a refund. */
-export interface LimitUse {
+export interface LimitUse extends KeyLimit {
   readonly limit: Limit
-  readonly index: number
   /** Units in use. */
   readonly level: number
   /** Tokens of penalties that are in the level, but did not fit into the counts. */
@@ -19,26 +18,22 @@ export interface LimitUse {
 }
 
 /** This node has given `cost` tokens back, and has written their credits. */
-export function lowerLevel(place: TableRow, use: LimitUse, cost: number, nowMs: number): void {
-  const [{ store, row }, { limit, index, level }] = [place, use]
+export function lowerLevel(use: LimitUse, cost: number, nowMs: number): void {
+  const { store, row, limit, index, level } = use
   if (isHistory(limit)) return
   const units = cost * limit.tokenUnits
   const weight = store.chargedMultiplier(row)
   const left = Math.min(countedLevel(limit, store, row, index, nowMs), level - units)
   store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
-  if (use.isOverfilledBucket) returnExcessFirst(place, index, level, nowMs)
+  if (use.isOverfilledBucket) returnExcessFirst(use, level, nowMs)
 }
 
 /**
  * After a refund: the tokens that did not fit into the bucket are returned first, and make no room. If 11,000
  * were reserved and the burst was lowered to 5,000, then 500 remain after 4,500 are settled.
  */
-export function returnExcessFirst(
-  { store, row }: TableRow,
-  index: number,
-  before: number,
-  nowMs: number,
-): void {
+export function returnExcessFirst(bucket: KeyLimit, before: number, nowMs: number): void {
+  const { store, row, index } = bucket
   const levelMin = Math.min(before, store.replicatedLevel(row, index, nowMs))
   if (levelMin > store.level(row, index, nowMs)) store.setLevel(row, index, levelMin, nowMs)
 }
@@ -47,12 +42,8 @@ export function returnExcessFirst(
  * Use under former limits may count later than it happened. So the present window may contain
  * `tokens` of an ended one, and gets them back. Its level does not fall below its counts.
  */
-export function lowerNextWindow(
-  { store, row }: TableRow,
-  { limit, index, level }: LimitUse,
-  tokens: number,
-  nowMs: number,
-): void {
+export function lowerNextWindow(use: LimitUse, tokens: number, nowMs: number): void {
+  const { store, row, limit, index, level } = use
   if (tokens <= 0 || isHistory(limit) || limit.algorithm.derivesLevelFromCounts) return
   const counted = countedLevel(limit, store, row, index, nowMs)
   if (counted < level) store.setLevel(row, index, Math.max(counted, level - tokens), nowMs)

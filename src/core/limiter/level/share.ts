@@ -7,6 +7,7 @@ import { ELSEWHERE } from '../store/actor-table.ts'
 import type { KeyShare } from '../store/key-memory.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from '../store/key-table.ts'
+import type { KeyLimit } from './estimate.ts'
 
 /**
  * During a partition, tokens count with the weight of the share: see `decide`. So a bucket that is
@@ -28,28 +29,26 @@ export function applyShare(place: TableRow, share: KeyShare, lastMs: number, now
 }
 
 /** The partition has ended: removes the extra charges, so that only the counts remain. */
-export function endShare(store: KeyStore, key: number, nowMs: number): void {
-  if (!store.table.hasFlag(key, PARTITION_MULTIPLIED)) return
-  store.loweredLevels?.endShare(key, store.limits, store.chargedMultiplier(key))
-  store.removePartitionShare(key)
-  for (let index = 0; index < store.limits.length; index++) {
-    const counted = countedWithCopies(store, key, index, nowMs)
-    store.setLevel(key, index, Math.min(store.level(key, index, nowMs), counted), nowMs)
-  }
+export function endShare(store: KeyStore, row: number, nowMs: number): void {
+  if (!store.table.hasFlag(row, PARTITION_MULTIPLIED)) return
+  store.loweredLevels?.endShare(row, store.limits, store.chargedMultiplier(row))
+  store.removePartitionShare(row)
+  for (let index = 0; index < store.limits.length; index++)
+    store.setLevel(row, index, levelWithoutShare({ store, row, index }, nowMs), nowMs)
 }
 
 /**
  * This side has got the whole limit: removes the extra charges of windows, which would last until the
  * window ends. Those of buckets drain, and removing them would add a burst to the overshoot.
  */
-export function liftShare(store: KeyStore, key: number, nowMs: number): void {
-  const share = store.partitionShare(key)
+export function liftShare(store: KeyStore, row: number, nowMs: number): void {
+  const share = store.partitionShare(row)
   if (share === undefined || share.isExclusive || share.isLifted) return
-  store.updatePartitionShare(key, { ...share, isLifted: true })
+  store.updatePartitionShare(row, { ...share, isLifted: true })
   for (const [index, limit] of store.limits.entries()) {
     if (limit.drainPerMs > 0) continue
-    const counted = countedLevel(limit, store, key, index, nowMs)
-    if (counted < store.level(key, index, nowMs)) store.setLevel(key, index, counted, nowMs)
+    const counted = countedLevel(limit, store, row, index, nowMs)
+    if (counted < store.level(row, index, nowMs)) store.setLevel(row, index, counted, nowMs)
   }
 }
 
@@ -57,29 +56,27 @@ export function liftShare(store: KeyStore, key: number, nowMs: number): void {
  * Call it while all members are reachable. A former fallback gets no check that ends its share. It
  * would go on charging all use of the owner extra, and refuse too early when it decides again.
  */
-export function endUnusedShare(store: KeyStore, key: number, nowMs: number): void {
-  const share = store.partitionShare(key)
+export function endUnusedShare(store: KeyStore, row: number, nowMs: number): void {
+  const share = store.partitionShare(row)
   if (share === undefined || share.isExclusive) return
   if (share.unusedSinceMs === undefined)
-    store.updatePartitionShare(key, { ...share, unusedSinceMs: nowMs })
-  else if (nowMs >= share.unusedSinceMs + SHARE_KEPT_MS) endShare(store, key, nowMs)
+    store.updatePartitionShare(row, { ...share, unusedSinceMs: nowMs })
+  else if (nowMs >= share.unusedSinceMs + SHARE_KEPT_MS) endShare(store, row, nowMs)
 }
 
 /** By then, gossip has brought the counts of all nodes that have decided the key. */
 const SHARE_KEPT_MS = 2_000
 
-/** A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts. */
-export function countedWithCopies(
-  store: KeyStore,
-  key: number,
-  index: number,
-  nowMs: number,
-): number {
+/** The level without the extra charges of a share: at most that of the counts. */
+export function levelWithoutShare({ store, row, index }: KeyLimit, nowMs: number): number {
   const limit = store.limits[index] as Limit
-  const row = limit.drainPerMs > 0 ? store.table.findActorRow(key, ELSEWHERE) : NO_ROW
-  if (row === NO_ROW) return countedLevel(limit, store, key, index, nowMs)
+  const level = store.level(row, index, nowMs)
+  const copy = limit.drainPerMs > 0 ? store.table.findActorRow(row, ELSEWHERE) : NO_ROW
+  if (copy === NO_ROW) return Math.min(level, countedLevel(limit, store, row, index, nowMs))
+  // A bucket's copy of the use in other tables has only what fits, and debts. So all of it counts.
   const counters = store.counters[index] as SlicedCounters
   const first = oldestLive(limit, sliceAt(limit, nowMs))
-  const tokens = Array.from({ length: limit.slices }, (_, at) => counters.count(row, first + at))
-  return store.replicatedLevel(key, index, nowMs, { first, tokens, owed: [...tokens] })
+  const tokens = Array.from({ length: limit.slices }, (_, at) => counters.count(copy, first + at))
+  const copied = { first, tokens, owed: [...tokens] }
+  return Math.min(level, store.replicatedLevel(row, index, nowMs, copied))
 }

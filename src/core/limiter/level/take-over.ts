@@ -6,6 +6,13 @@ import { ACTING, ESTIMATED } from '../store/key-table.ts'
 import { estimateNewBuckets } from './estimate.ts'
 import { applyShare, endShare } from './share.ts'
 
+/**
+ * The files in this folder are the only ones that set a level, one for each kind of event.
+ *
+ * Invariant: for a key with the ACTING flag, a level is never below the true level of the stored counts, unless
+ * `estimate.ts` takes the lowest one. Without that flag, a bucket has level 0 and the time of the last use.
+ */
+
 /** From now on this node decides the key. A partition share stays, even if the limits have changed. */
 export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): void {
   if (store.table.hasFlag(row, ACTING)) return

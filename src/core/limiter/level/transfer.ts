@@ -5,8 +5,8 @@ import type { TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED, PARTITION_MULTIPLIED } from '../store/key-table.ts'
-import { isFairBucket, lowestLevel, windowTokensMax } from './estimate.ts'
-import { countedWithCopies } from './share.ts'
+import { isFairBucket, type KeyLimit, lowestLevel, windowTokensMax } from './estimate.ts'
+import { levelWithoutShare } from './share.ts'
 import { decideFromNowOn } from './take-over.ts'
 
 /**
@@ -14,6 +14,8 @@ import { decideFromNowOn } from './take-over.ts'
  * frame malformed.
  */
 const LEVEL_MAX = Number.MAX_SAFE_INTEGER
+
+type SentLevels = readonly SentLevel[]
 
 /** The levels of a key that this node decides, for its next owner. */
 export function levelsToSend(
@@ -24,10 +26,12 @@ export function levelsToSend(
 ): SentLevel[] {
   return store.limits.map(({ algorithm, drainPerMs }, index) => {
     const isFair = isFairBucket(store, index)
-    let level = store.level(row, index, nowMs)
     // The next owner would take the extra charges of a share for a debt, and keep them after the split.
-    if ((hasOvershoot || isFair) && drainPerMs > 0 && store.chargedMultiplier(row) !== 1)
-      level = Math.min(level, countedWithCopies(store, row, index, nowMs))
+    const isCharged =
+      (hasOvershoot || isFair) && drainPerMs > 0 && store.chargedMultiplier(row) !== 1
+    const level = isCharged
+      ? levelWithoutShare({ store, row, index }, nowMs)
+      : store.level(row, index, nowMs)
     const ageMs = algorithm.opensOnFirstHit ? nowMs - store.bucketTimeMs(row, index) : 0
     return {
       level: Math.min(Math.ceil(level), LEVEL_MAX),
@@ -43,16 +47,15 @@ export function levelsToSend(
  * raise a level by as much as they raise the fold. It never exceeds the maximum that the counts allow.
  */
 export function takeLevels(
-  place: TableRow,
-  levels: readonly SentLevel[],
+  { store, row }: TableRow,
+  levels: SentLevels,
   transitMs: number,
   nowMs: number,
 ): void {
-  const { store, row } = place
   for (const [index, limit] of store.limits.entries()) {
     const sent = levels[index] as SentLevel
     if (isFairBucket(store, index)) {
-      takeHigherLevel(place, index, levelLeft(limit, sent, nowMs), nowMs)
+      takeHigherLevel({ store, row, index }, levelLeft(limit, sent, nowMs), nowMs)
       continue
     }
     const counted = countedUnits(store, row, index, nowMs) + limit.drainPerMs * transitMs
@@ -63,7 +66,7 @@ export function takeLevels(
     store.setLevel(row, index, Math.min(levelMax, sent.level + unknownToSender), nowMs)
     if (!limit.algorithm.opensOnFirstHit) continue
     const openedMs = nowMs - sent.windowAgeMs
-    const inUseMax = windowTokensMax(place, index, sent.level, openedMs, nowMs)
+    const inUseMax = windowTokensMax({ store, row, index }, sent.level, openedMs, nowMs)
     const inUse = Math.min(inUseMax, Math.floor(store.bucketLevel(row, index)))
     setWindow(limit, store, row, index, inUse, { openedMs, usedMs: nowMs })
   }
@@ -72,32 +75,23 @@ export function takeLevels(
 }
 
 /** Whether one of the levels is of use even without the counts of its key. */
-export function hasLowerBound(
-  store: KeyStore,
-  levels: readonly SentLevel[],
-  nowMs: number,
-): boolean {
-  return levels.some(
-    (sent, index) => index < store.limits.length && lowerBound(store, index, sent, nowMs) > 0,
-  )
+export function hasLowerBound(store: KeyStore, levels: SentLevels, nowMs: number): boolean {
+  return store.limits.some((_, index) => lowerBound(store, index, levels, nowMs) > 0)
 }
 
 /** From now on this node decides the key, with at least these levels. */
-export function takeLowerBounds(
-  place: TableRow,
-  levels: readonly SentLevel[],
-  nowMs: number,
-): void {
-  decideFromNowOn(place.store, place.row, nowMs)
-  for (const [index, sent] of levels.entries()) {
-    const level = lowerBound(place.store, index, sent, nowMs)
-    if (level > 0) takeHigherLevel(place, index, level, nowMs)
+export function takeLowerBounds({ store, row }: TableRow, levels: SentLevels, nowMs: number): void {
+  decideFromNowOn(store, row, nowMs)
+  for (const index of levels.keys()) {
+    const level = lowerBound(store, index, levels, nowMs)
+    if (level > 0) takeHigherLevel({ store, row, index }, level, nowMs)
   }
 }
 
 /** 0 unless both nodes have the bucket under `on_partition: fair`. */
-function lowerBound(store: KeyStore, index: number, sent: SentLevel, nowMs: number): number {
-  if (!isFairBucket(store, index) || sent.atMs === undefined) return 0
+function lowerBound(store: KeyStore, index: number, levels: SentLevels, nowMs: number): number {
+  const sent = levels[index]
+  if (!isFairBucket(store, index) || sent?.atMs === undefined) return 0
   return levelLeft(store.limits[index] as Limit, sent, nowMs)
 }
 
@@ -106,12 +100,7 @@ function levelLeft({ drainPerMs }: Limit, { level, atMs }: SentLevel, nowMs: num
 }
 
 /** Under `on_partition: fair`, no node assumes more than the true level of a bucket. So the highest one is best. */
-function takeHigherLevel(
-  { store, row }: TableRow,
-  index: number,
-  sent: number,
-  nowMs: number,
-): void {
+function takeHigherLevel({ store, row, index }: KeyLimit, sent: number, nowMs: number): void {
   const { debtUnitsMax, tokenUnits } = store.limits[index] as Limit
   const own = store.table.hasFlag(row, ACTING)
     ? store.level(row, index, nowMs)
@@ -121,7 +110,7 @@ function takeHigherLevel(
 }
 
 /** How long the part of a bucket's level drains that late reports have added, and the counts do not show. */
-export function uncountedMsOf({ store, row }: TableRow, index: number, nowMs: number): number {
+export function uncountedMsOf({ store, row, index }: KeyLimit, nowMs: number): number {
   if (store.table.hasFlag(row, PARTITION_MULTIPLIED)) return 0
   const uncounted = store.level(row, index, nowMs) - unitsByCounts(store, row, index, nowMs)
   return Math.max(0, Math.ceil(uncounted / (store.limits[index] as Limit).drainPerMs))
@@ -129,8 +118,7 @@ export function uncountedMsOf({ store, row }: TableRow, index: number, nowMs: nu
 
 /** Takes the former owner's `uncountedMsOf`, and returns the new level. Later counts raise it themselves. */
 export function takeUncounted(
-  { store, row }: TableRow,
-  index: number,
+  { store, row, index }: KeyLimit,
   uncountedMs: number,
   nowMs: number,
 ): number {

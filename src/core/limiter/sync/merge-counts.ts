@@ -2,7 +2,7 @@ import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.t
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { TableRow } from '../changes/use-elsewhere.ts'
-import { applyLateCounts, applyUseOfPeer, levelsBeforeMerge } from '../level/late-counts.ts'
+import { applyLateCounts, applyUseOfPeer, beforeMerge } from '../level/late-counts.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
@@ -267,13 +267,8 @@ export class CountsMerger {
    * Merges an entry. Late counts also raise the acting owner's bucket. Returns the new tokens, by the
    * limit with the most.
    */
-  #applyEntry(
-    { store, row: key }: TableRow,
-    row: number,
-    block: CountsBlock,
-    at: number,
-    nowMs: number,
-  ): number {
+  #applyEntry(place: TableRow, row: number, block: CountsBlock, at: number, nowMs: number): number {
+    const { store, row: key } = place
     const { entries } = block
     const isActing = store.table.hasFlag(key, ACTING)
     const isCredit = store.table.hasFlag(row, CREDIT)
@@ -290,7 +285,7 @@ export class CountsMerger {
       cursor = start + n
       const skip = Math.max(0, oldest - first)
       if (!hasNewCounts(store, row, index, first + skip, entries, start + skip, cursor)) continue
-      const before = isActing ? levelsBeforeMerge(store, key, index, nowMs) : undefined
+      const before = isActing ? beforeMerge(place, index, nowMs) : undefined
       let tokens = 0
       let newest = first
       for (let offset = skip; offset < n; offset++) {
@@ -302,9 +297,7 @@ export class CountsMerger {
       this.#result.raised += 1
       most = Math.max(most, tokens)
       if (isCredit) this.#onCredit(block.rule, store.table.hi(key), store.table.lo(key), nowMs)
-      if (before === undefined) continue
-      const counts = { tokens, isCredit, isOfHolder, slice: newest }
-      applyLateCounts({ store, row: key }, index, counts, before, nowMs)
+      if (before) applyLateCounts(before, { tokens, isCredit, isOfHolder, slice: newest }, nowMs)
     }
     return most
   }

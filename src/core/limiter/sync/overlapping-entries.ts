@@ -1,6 +1,6 @@
 import type { CountsBlock } from '../../../../crdt/counts.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { applyLateCounts, levelsBeforeMerge } from '../level/late-counts.ts'
+import { applyLateCounts, beforeMerge } from '../level/late-counts.ts'
 import { removeOverlaps } from '../store/compaction.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, NO_ROW } from '../store/key-table.ts'
@@ -46,15 +46,14 @@ export class OverlappingEntries {
     const store = isActing ? this.store.ofKey(key) : this.store
     const before = store.limits.map((_, index) => ({
       tokens: this.#tokens(index, nowMs),
-      levels: isActing ? levelsBeforeMerge(store, key, index, nowMs) : undefined,
+      levels: isActing ? beforeMerge({ store, row: key }, index, nowMs) : undefined,
     }))
     for (const entry of this.#entries) this.#addRow(entry, nowMs)
     removeOverlaps(store, key, nowMs)
     let most = 0
     for (const [index, { tokens, levels }] of before.entries()) {
       const added = this.#tokens(index, nowMs) - tokens
-      if (added > 0 && levels !== undefined)
-        applyLateCounts({ store, row: key }, index, { tokens: added, isCredit }, levels, nowMs)
+      if (added > 0 && levels) applyLateCounts(levels, { tokens: added, isCredit }, nowMs)
       most = Math.max(most, added)
     }
     return most

@@ -44,7 +44,7 @@ export function takeHistories(
         hashLo: key.lo,
         index,
         atMs: nowMs,
-        uncountedMs: store === undefined ? 0 : uncountedMsOf({ store, row }, index, nowMs),
+        uncountedMs: store === undefined ? 0 : uncountedMsOf({ store, row, index }, nowMs),
         pauses: time.export(nowMs),
       }
       return { to: nextOwner(key.hi) as NodeId, history }

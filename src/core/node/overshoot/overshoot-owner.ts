@@ -138,7 +138,7 @@ export class OvershootOwner {
     const store = state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, 0, nowMs)
     if (use === undefined) return
-    const level = takeUncounted({ store, row: use.row }, index, uncountedMs, nowMs)
+    const level = takeUncounted({ store, row: use.row, index }, uncountedMs, nowMs)
     time?.onRaised(level, nowMs)
     this.#lister.update(state, store, key, nowMs)
   }
