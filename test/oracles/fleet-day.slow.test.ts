@@ -40,6 +40,11 @@ test('a token counts once if the history of its bucket arrives before its count'
 }, 120_000)
 
 if (runsAllCases()) {
+  test('a token counts once if the level of its bucket arrives before its count', () => {
+    const { steps, violations } = playDay(565_523_769, 20, 16)
+    expect(violations, steps.join('; ')).toEqual([])
+  }, 120_000)
+
   test('deployments in a split lose only the reports that the split has cut off', () => {
     const { steps, violations } = playDay(704_691_000, 60, 13)
     expect(steps.join('; ')).toContain('split off 7 with stale DNS; deploy to 7; deploy to 8; heal')

@@ -59,11 +59,13 @@ export function takeLevels(
       continue
     }
     const counted = countedUnits(store, row, index, nowMs) + limit.drainPerMs * transitMs
-    const unknownToSender = Math.max(0, counted - sent.counted)
+    // Negative while counts of the sender are on their way. They raise the level when they arrive.
+    const unknownToSender = counted - sent.counted
+    const own = store.conservativeLevel(row, index, nowMs)
     // The fold assumes that the bucket was at most full, so it may lack the debt of an overshoot.
     const debtMax = limit.drainPerMs > 0 ? store.overshoot * limit.tokenUnits : 0
-    const levelMax = store.conservativeLevel(row, index, nowMs) + debtMax
-    store.setLevel(row, index, Math.min(levelMax, sent.level + unknownToSender), nowMs)
+    const levelMax = Math.min(own + debtMax, Math.max(own, sent.level + unknownToSender))
+    store.setLevel(row, index, Math.min(levelMax, sent.level + Math.max(0, unknownToSender)), nowMs)
     if (!limit.algorithm.opensOnFirstHit) continue
     const openedMs = nowMs - sent.windowAgeMs
     const inUseMax = windowTokensMax({ store, row, index }, sent.level, openedMs, nowMs)

@@ -2,7 +2,14 @@ import { describe, expect, it, test } from 'vitest'
 import { INCARNATION_RANDOM_BITS } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import type { RuleState } from '../../../../src/core/limiter/tables/rule-state.ts'
-import { check, limiterOf, NOW_MS, stateOf, twoLimiters } from '../../../support/core/limiters.ts'
+import {
+  check,
+  limiterOf,
+  NOW_MS,
+  sendCounts,
+  stateOf,
+  twoLimiters,
+} from '../../../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../../../support/core/policies.ts'
 import { exportAll } from '../export-all.ts'
 import { stateFor } from '../own-limits.ts'
@@ -34,6 +41,12 @@ function transferKeys(from: Limiter, to: Limiter, nowMs: number): void {
   const { counts, levels } = exportAll(from, nowMs)
   for (const message of counts) to.merge(message, undefined, nowMs)
   for (const message of levels) to.importLevels(message, everything, nowMs)
+}
+
+/** Of the only key of a limiter. */
+function tokensInUse(limiter: Limiter): number {
+  const { store } = stateOf(limiter)
+  return Math.round(store.level(0, 0, NOW_MS) / (store.limits[0]?.tokenUnits as number))
 }
 
 describe('a transferred key', () => {
@@ -80,6 +93,33 @@ describe('a transferred key', () => {
       expect(after.decide(key, 0, NOW_MS)).toMatchObject({ remaining: 95 })
     },
   )
+
+  it.each([4, 110])('counts %i tokens once if its level arrives before its counts', (used) => {
+    const [from, to] = twoLimiters(ruleOf(policyOf(100, 86_400_000, 100)))
+    const { store } = stateOf(to)
+    store.overshoot = 20
+    take(from, 1, NOW_MS)
+    sendCounts(from, to, NOW_MS)
+    stateOf(from).adjust('penalise', stateOf(from).hash('key'), used - 1, NOW_MS)
+    const { counts, levels } = exportAll(from, NOW_MS)
+    for (const message of levels) to.importLevels(message, everything, NOW_MS)
+    for (const message of counts) to.merge(message, undefined, NOW_MS)
+    expect(tokensInUse(to)).toBe(used)
+  })
+
+  it('keeps the debt of an overshoot that the counts of its sender lack, too', () => {
+    const [from, to] = twoLimiters(ruleOf(policyOf(100, 86_400_000, 100)))
+    stateOf(to).store.overshoot = 20
+    take(from, 1, NOW_MS)
+    sendCounts(from, to, NOW_MS)
+    take(from, 99, NOW_MS)
+    const { store } = stateOf(from)
+    store.setLevel(0, 0, 1.1 * store.level(0, 0, NOW_MS), NOW_MS)
+    const { counts, levels } = exportAll(from, NOW_MS)
+    for (const message of levels) to.importLevels(message, everything, NOW_MS)
+    for (const message of counts) to.merge(message, undefined, NOW_MS)
+    expect(tokensInUse(to)).toBe(110)
+  })
 
   it('never has a higher level than its counts allow', () => {
     const [from, to] = twoLimiters(RULE)
