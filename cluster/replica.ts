@@ -308,8 +308,8 @@ export class Replica {
     const { membership } = this
     return (
       this.#antiEntropy.isSyncing ||
-      membership.ring.beforeReturns !== undefined ||
-      membership.linkedPeers().some((id) => membership.record(id)?.state === 'left')
+      membership.ring.history.isHealing ||
+      membership.leavingPeers().length > 0
     )
   }
 

@@ -23,8 +23,7 @@ export class HandOverReceiver {
 
   /** Whether a peer has left, and has not sent all its counts yet. */
   get awaitsCounts(): boolean {
-    const peers = this.#dependencies.membership.linkedPeers()
-    return peers.some((peer) => this.#hasLeft(peer) && !this.#completePeers.has(peer))
+    return this.#dependencies.membership.leavingPeers().some((id) => !this.#completePeers.has(id))
   }
 
   /** The counts have arrived before this message, so they are merged. */

@@ -3,7 +3,7 @@ import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
 import type { ScanCursor } from '../replicated-state.ts'
 import type { Placement } from '../ring/placement.ts'
 import type { Confirmations } from './confirmations.ts'
-import { heardPeers, leavingPeers } from './peers-of-leaver.ts'
+import { heardPeers } from './peers-of-leaver.ts'
 
 /**
  * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
@@ -117,7 +117,7 @@ export class HandOverSender {
   /** Nodes that leave together take their turns in the order of their ids. */
   #waitForTurnMs(): number {
     const { membership } = this.#dependencies
-    const leaving = leavingPeers(membership)
+    const leaving = membership.leavingPeers()
     const eachMs = Math.min(HAND_OVER_TURN_MS, HAND_OVER_TURNS_MS_MAX / leaving.length)
     // The first one waits, too: all are still busy with the transfers of ownership.
     return (Math.floor(leaving.length / 4) + sortedIndexOf(leaving, membership.self.id)) * eachMs
@@ -136,7 +136,7 @@ export class HandOverSender {
       this.#servedRing = pass.ring
       // Without fast limits, all counts are safe now. A kill during a wait would still raise an alert.
       const needsTurn =
-        next !== undefined || leavingPeers(membership).length >= HAND_OVERS_AT_ONCE_MAX
+        next !== undefined || membership.leavingPeers().length >= HAND_OVERS_AT_ONCE_MAX
       this.#pass = { ...pass, receivers: 'replicas', needsTurn, cursor: FIRST_BATCH }
     } else if (next === undefined) this.#pass = undefined
     else {
@@ -162,7 +162,7 @@ export class HandOverSender {
   #endPartIfFull(nowMs: number): void {
     const { membership } = this.#dependencies
     const heard = heardPeers(membership, nowMs)
-    const isCrowded = leavingPeers(membership).length >= 2 * heard.length
+    const isCrowded = membership.leavingPeers().length >= 2 * heard.length
     const isFull = this.#keysInPart >= HAND_OVER_PART_KEYS * heard.length
     if (!isCrowded || !isFull) return
     this.#keysInPart = 0

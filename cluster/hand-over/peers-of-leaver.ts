@@ -10,11 +10,6 @@ export function handsOverAll({ self, mode }: Membership): boolean {
   return self.state === 'left' && mode.isLarge && mode.isPartial
 }
 
-/** The linked peers that have left, too. */
-export function leavingPeers(membership: Membership): NodeId[] {
-  return membership.linkedPeers().filter((id) => membership.record(id)?.state === 'left')
-}
-
 /** The linked peers that have neither left nor died. */
 export function stayingPeers(membership: Membership): NodeId[] {
   return membership.linkedPeers().filter((id) => isStaying(membership, id))

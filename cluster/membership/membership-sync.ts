@@ -1,5 +1,4 @@
 import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
-import { leavingPeers } from '../hand-over/peers-of-leaver.ts'
 import type { MemberRecord } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
 import { FRAME_MEMBERS_MAX } from '../wire/resource-limits.ts'
@@ -152,7 +151,7 @@ export class MembershipSync {
     const membership = this.#membership
     if (membership.self.state === 'left') return true
     return (
-      nowMs - membership.ringChangedMs < LEAVES_SPREAD_MS && leavingPeers(membership).length > 0
+      nowMs - membership.ringChangedMs < LEAVES_SPREAD_MS && membership.leavingPeers().length > 0
     )
   }
 

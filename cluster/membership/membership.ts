@@ -71,6 +71,7 @@ export class Membership {
   readonly #links = new Set<NodeId>()
   #linkedPeers = NO_MEMBERS
   #joiningPeers = NO_MEMBERS
+  #leavingPeers = NO_MEMBERS
   readonly #events: ClusterEvent[] = []
   #reportedView = EMPTY_RING_VIEW
   /** When this node became active without having found any member. */
@@ -178,6 +179,11 @@ export class Membership {
   /** The linked peers that are joining, as far as this node knows. */
   joiningPeers(): readonly NodeId[] {
     return this.#joiningPeers
+  }
+
+  /** The linked peers that have left. They may still hand their counts over. */
+  leavingPeers(): readonly NodeId[] {
+    return this.#leavingPeers
   }
 
   setOwnState(state: MemberState, nowMs: number): void {
@@ -527,6 +533,7 @@ export class Membership {
     const state = this.#links.has(id) ? this.record(id)?.state : undefined
     this.#linkedPeers = withId(this.#linkedPeers, id, state !== undefined)
     this.#joiningPeers = withId(this.#joiningPeers, id, state === 'joining')
+    this.#leavingPeers = withId(this.#leavingPeers, id, state === 'left')
   }
 
   #scheduleCheckBy(atMs: number): void {

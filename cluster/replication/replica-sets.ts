@@ -24,17 +24,8 @@ export class ReplicaSets {
   readonly #suspectsSplit: (nowMs: number) => boolean
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
-  #ringWithJoiners = {
-    view: 0,
-    others: NO_NODES,
-    state: '',
-    joining: NO_NODES,
-    placement: new Placement([]),
-  }
   /** Scans ask once for each row of a key. */
-  readonly #lastKey = { hashHi: NO_KEY, zoneChanges: 0, replicas: NO_NODES }
-  /** The ring with the members in `ids`, which are unreachable. */
-  #wholeRing = { view: 0, ids: NO_NODES, placement: new Placement([]) }
+  readonly #lastKey = { hashHi: 0, ring: new Placement([]), zoneChanges: 0, replicas: NO_NODES }
 
   /**
    * `stableAfterMs`: a ring that has not changed for this long is most likely the same on all
@@ -79,11 +70,20 @@ export class ReplicaSets {
    * meanwhile, and nothing is lost if it never joins.
    */
   replicas(hashHi: number): readonly NodeId[] {
-    const { placement, joining } = this.#withJoiners()
+    const { self, ring } = this.#membership
+    const peers = this.#membership.joiningPeers()
+    const joining = self.state === 'joining' ? [...peers, self.id] : peers
+    const placement = ring.including('joining', joining)
     const last = this.#lastKey
-    if (last.hashHi === hashHi && last.zoneChanges === this.zones.changes) return last.replicas
+    if (
+      last.hashHi === hashHi &&
+      last.ring === placement &&
+      last.zoneChanges === this.zones.changes
+    )
+      return last.replicas
     const first = placement.preferenceList(hashHi, this.replicationFactor, joining)
     last.hashHi = hashHi
+    last.ring = placement
     last.zoneChanges = this.zones.changes
     last.replicas = this.zones.spread(first, placement, hashHi, joining)
     return last.replicas
@@ -102,13 +102,10 @@ export class ReplicaSets {
 
   /** False if all replicas of a key are on the other side of a split. */
   reachesCopy(hashHi: number, nowMs: number): boolean {
-    const { mode, placement, ring } = this.#membership
+    const { mode, ring } = this.#membership
     const unreachable = this.#membership.unreachable(nowMs)
     if (!mode.isPartial || unreachable.size === 0) return true
-    const [{ view }, ids] = [placement, [...unreachable.keys()]]
-    if (this.#wholeRing.view !== view || !isSameList(this.#wholeRing.ids, ids))
-      this.#wholeRing = { view, ids, placement: ring.placementOf([...placement.members, ...ids]) }
-    const whole = this.#wholeRing.placement
+    const whole = ring.including('unreachable', [...unreachable.keys()])
     const first = whole.preferenceList(hashHi, this.replicationFactor)
     return this.zones.spread(first, whole, hashHi, NO_NODES).some((id) => !unreachable.has(id))
   }
@@ -165,27 +162,6 @@ export class ReplicaSets {
   isRelevantTo(node: NodeId, hashHi: number, writer: NodeId): boolean {
     return writer === node || this.replicas(hashHi).includes(node)
   }
-
-  /** The ring as it will be when the joining nodes have joined. */
-  #withJoiners() {
-    const { self, placement, ring } = this.#membership
-    const { id, state } = self
-    const { view } = placement
-    const others = this.#membership.joiningPeers()
-    const cached = this.#ringWithJoiners
-    if (cached.view === view && cached.others === others && cached.state === state) return cached
-    const joining = state === 'joining' ? [...others, id] : others
-    const members =
-      joining.length === 0 ? placement : ring.placementOf([...placement.members, ...joining])
-    this.#ringWithJoiners = { view, others, state, joining, placement: members }
-    this.#lastKey.hashHi = NO_KEY
-    return this.#ringWithJoiners
-  }
 }
 
-function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {
-  return a.length === b.length && a.every((id, at) => id === b[at])
-}
-
-const NO_KEY = -1
 const NO_NODES: readonly NodeId[] = []

@@ -20,10 +20,6 @@ export class AwaitedKeys {
   /** The former owner of each key that is being fetched, by the position of the key. */
   readonly #fetching = new Map<number, NodeId | undefined>()
   readonly #fetched = new Set<number>()
-  /** The ring with the peers that are still leaving. Undefined if they are too few to have all copies. */
-  #former: Placement | undefined
-  #present: Placement | undefined
-  #peers: readonly NodeId[] = []
 
   constructor(dependencies: AwaitedKeysDependencies) {
     this.#dependencies = dependencies
@@ -68,18 +64,13 @@ export class AwaitedKeys {
     return replicas.some((id) => membership.placement.has(id)) ? undefined : replicas
   }
 
+  /** The ring with the peers that are still leaving. Undefined if they are too few to have all copies. */
   #formerRing(): Placement | undefined {
     const { membership, replicaSets } = this.#dependencies
-    const { placement } = membership
-    const peers = membership.linkedPeers()
-    if (placement === this.#present && peers === this.#peers) return this.#former
-    this.#present = placement
-    this.#peers = peers
-    const leaving = peers.filter((id) => membership.record(id)?.state === 'left')
-    const mayLack =
-      membership.mode.wasPartialSince(0) && leaving.length >= replicaSets.replicationFactor
-    this.#former = mayLack ? placement.withMembers([...placement.members, ...leaving]) : undefined
-    if (!mayLack) this.#fetched.clear()
-    return this.#former
+    const leaving = membership.leavingPeers()
+    if (leaving.length >= replicaSets.replicationFactor && membership.mode.wasPartialSince(0))
+      return membership.ring.including('leaving', leaving)
+    if (this.#fetched.size > 0) this.#fetched.clear()
+    return undefined
   }
 }

@@ -1,6 +1,5 @@
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
-import { leavingPeers } from '../../cluster/hand-over/peers-of-leaver.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
@@ -160,7 +159,7 @@ export class Driver implements LimiterBackend {
     const { membership } = this.core.replica
     // The transfers of most other leavers still wait in the inbox.
     const countLeavers = () =>
-      new Set([...leavingPeers(membership), ...this.#inbox.sendersOf('ownership-transfer')]).size
+      new Set([...membership.leavingPeers(), ...this.#inbox.sendersOf('ownership-transfer')]).size
     this.#backOff.after(transfer, membership.linkCount, countLeavers)
   }
 

@@ -86,9 +86,8 @@ function ownState(driver: SurveyRuntime['driver'], hasAllLimits: boolean): Membe
   const { limiter, replica } = driver.core
   const { membership, regions } = replica
   const hasSplitJustEnded =
-    membership.ring.beforeReturns !== undefined &&
-    membership.unreachable(driver.timeMs()).size === 0
-  const hasLeavers = membership.linkedPeers().some((id) => membership.record(id)?.state === 'left')
+    membership.ring.history.isHealing && membership.unreachable(driver.timeMs()).size === 0
+  const hasLeavers = membership.leavingPeers().length > 0
   // A member that is unreachable may return with its counts.
   const members = membership.records.filter(({ state }) => state !== 'left')
   const membersSinceMs = Math.min(
