@@ -1,7 +1,6 @@
 import type { Counts } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts'
-import { DisplacedKeys } from './anti-entropy/displaced-keys.ts'
 import { pushedCounts } from './anti-entropy/push.ts'
 import { EntryReplication } from './entries/entry-replication.ts'
 import { GossipSchedule } from './gossip/gossip-schedule.ts'
@@ -27,6 +26,9 @@ import { type Effects, Outbox } from './outbox.ts'
 import { Reachability } from './partition/reachability.ts'
 import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
+import { DisplacedKeys } from './push/displaced-keys.ts'
+import { DrainCopies } from './push/drain-copies.ts'
+import { Pusher } from './push/pusher.ts'
 import type { AllotmentHandler, AllotmentMessage } from './regions/allotment-messages.ts'
 import { Regions } from './regions/regions.ts'
 import type { ReplicaDependencies, ReplicaOptions } from './replica-options.ts'
@@ -75,7 +77,7 @@ export class Replica {
   })
   readonly evidenceSources: EvidenceSources
   readonly lostCopies: LostCopies
-  readonly #displacedKeys: DisplacedKeys
+  readonly #pusher: Pusher
   readonly #state: ReplicatedState
   readonly #gossipIntervalMs: number
   readonly #outbox = new Outbox()
@@ -148,10 +150,11 @@ export class Replica {
     const antiEntropy = new AntiEntropy(self.id, comparing, nowMs)
     this.#antiEntropy = antiEntropy
     const moving = { ...pushing, antiEntropy }
-    this.handOver = new HandOver(moving, this.#gossipSchedule, this.peerMetadata)
+    this.handOver = new HandOver(moving, this.#gossipSchedule)
     this.#handOverReceiver = new HandOverReceiver(moving)
     this.#keyFetch = new KeyFetch(state, outbox)
-    this.#displacedKeys = new DisplacedKeys(moving)
+    const drainCopies = new DrainCopies(membership, peerMetadata)
+    this.#pusher = new Pusher(pushing, [this.handOver, drainCopies, new DisplacedKeys(pushing)])
     this.localModeSync = new LocalModeSync({ membership, state, antiEntropy, outbox }, nowMs)
     this.entries = new EntryReplication({ membership, outbox, isCongested }, options.entriesWaitMs)
 
@@ -257,6 +260,7 @@ export class Replica {
         state: this.#state,
         gossipSchedule: this.#gossipSchedule,
         antiEntropy: this.#antiEntropy,
+        pusher: this.#pusher,
         handOver: this.handOver,
         handOverReceiver: this.#handOverReceiver,
         budget: this.budget,
@@ -386,8 +390,8 @@ export class Replica {
     this.membership.updateMode(nowMs)
     this.#antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
     this.#handOverReceiver.tick()
-    this.handOver.tick(nowMs)
-    this.#displacedKeys.tick(nowMs)
+    this.#pusher.tick(nowMs)
+    this.handOver.requestConfirmations(nowMs)
     this.#gossiper.tick(nowMs)
     this.localModeSync.tick(nowMs)
     this.entries.tick(nowMs)

@@ -6,6 +6,7 @@ import type { HandOver } from './hand-over/hand-over.ts'
 import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import type { Membership } from './membership/membership.ts'
 import type { Message } from './message.ts'
+import type { Pusher } from './push/pusher.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { Forwarder } from './routing/forwarder.ts'
 import type { KeyQueues } from './routing/key-queues.ts'
@@ -61,6 +62,7 @@ interface TickScheduleDependencies {
   readonly antiEntropy: AntiEntropy
   readonly budget: WorkBudget
   readonly keyQueues: KeyQueues
+  readonly pusher: Pusher
   readonly handOver: HandOver
   readonly handOverReceiver: HandOverReceiver
   readonly entries: EntryReplication
@@ -180,8 +182,8 @@ export class TickSchedule {
   }
 
   get #nextStepMs(): number {
-    const { budget, antiEntropy, handOver } = this.#dependencies
-    const hasJob = budget.isInUse || antiEntropy.isActive || handOver.isActive
+    const { budget, antiEntropy, pusher } = this.#dependencies
+    const hasJob = budget.isInUse || antiEntropy.isActive || pusher.isActive
     return hasJob ? budget.nextStepMs : Number.POSITIVE_INFINITY
   }
 

@@ -12,6 +12,8 @@ const HAND_OVER_RESEND_MS = 5_000
 export class Confirmations {
   readonly #outbox: Outbox
   readonly #awaited = new Map<NodeId, { readonly request: HandOverSentMessage; sentMs: number }>()
+  /** The peers that were asked to confirm everything, since the last `invalidate`. */
+  readonly #askedForAll = new Set<NodeId>()
   #nextId = FIRST_HAND_OVER_ID
 
   constructor(outbox: Outbox) {
@@ -24,6 +26,20 @@ export class Confirmations {
     this.#outbox.send(peer, request)
   }
 
+  requestAllOnce(peer: NodeId, nowMs: number): void {
+    if (!this.#askedForAll.has(peer)) this.request(peer, 'all', nowMs)
+    this.#askedForAll.add(peer)
+  }
+
+  hasConfirmedAll(peer: NodeId): boolean {
+    return this.#askedForAll.has(peer) && !this.isAwaited(peer)
+  }
+
+  /** There is more to send, which earlier requests do not cover. */
+  invalidate(): void {
+    this.#askedForAll.clear()
+  }
+
   isAwaited(peer: NodeId): boolean {
     return this.#awaited.has(peer)
   }
@@ -34,6 +50,7 @@ export class Confirmations {
 
   forget(peer: NodeId): void {
     this.#awaited.delete(peer)
+    this.#askedForAll.delete(peer)
   }
 
   /** Repeats requests, because an overloaded peer may not have answered them. */

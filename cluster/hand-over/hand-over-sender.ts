@@ -1,9 +1,8 @@
-import { type NodeId, sortedIndexOf } from '../../crdt/node-id.ts'
-import { type PushDependencies, pushNextBatch } from '../anti-entropy/push.ts'
-import type { ScanCursor } from '../replicated-state.ts'
+import type { NodeId } from '../../crdt/node-id.ts'
+import type { Pass, PushDependencies, PushJob } from '../push/pusher.ts'
 import type { Placement } from '../ring/placement.ts'
-import type { Confirmations } from './confirmations.ts'
 import { heardPeers } from './peers-of-leaver.ts'
+import type { Turns } from './turns.ts'
 
 /**
  * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
@@ -12,25 +11,8 @@ import { heardPeers } from './peers-of-leaver.ts'
 export const HAND_OVER_SETTLE_MS = 50
 /** It waits at most this long for that, because other nodes may leave one by one until it is killed. */
 const HAND_OVER_SETTLE_MS_MAX = 200
-/** Time between the turns of nodes that leave together, and between the first and the last. */
-const HAND_OVER_TURN_MS = 250
-export const HAND_OVER_TURNS_MS_MAX = 7_000
-/** If more nodes leave together, they take turns even without fast limits. */
-export const HAND_OVERS_AT_ONCE_MAX = 24
-/** If many leave, each sends a peer about so many keys, and then waits for its confirmation. */
-const HAND_OVER_PART_KEYS = 2_048
 
-const FIRST_BATCH: ScanCursor = { rule: 0, row: 0 }
-
-/** One reading of the tables. */
-interface Pass {
-  readonly receivers: 'owners' | 'replicas'
-  readonly needsTurn?: boolean
-  /** The ring when the pass began. Undefined after `onPeerAdded`. */
-  ring: Placement | undefined
-  /** The next batch. */
-  cursor: ScanCursor
-}
+type Receivers = 'owners' | 'replicas'
 
 /**
  * Sends all counts of a node that has left to the replicas of their keys, in two passes. When the replicas
@@ -42,25 +24,21 @@ interface Pass {
  *    time for checks. If this node is killed first, the peers make the copies, and fast limits refill within
  *    a minute.
  */
-export class HandOverSender {
+export class HandOverSender implements PushJob {
   readonly #dependencies: PushDependencies
-  readonly #confirmations: Confirmations
-  /** When this node has left. */
-  readonly #leftMs: number
-  /** Since when another pass is needed. Undefined if the last one has begun with the present replicas. */
+  readonly #turns: Turns
+  /** Undefined before the first pass, and after the second. */
+  #pass: (Pass & { readonly receivers: Receivers }) | undefined
+  /** Since when the passes have to begin again. */
   #outdatedMs: number | undefined
-  #pass: Pass | undefined
+  /** The ring when the last pass to the owners began. */
+  #servingRing: Placement | undefined
   /** The owners in this ring have got their slow counts. */
   #servedRing: Placement | undefined
-  /** The keys that this node has sent since it has last asked for the confirmation of a part. */
-  #keysInPart = 0
-  /** When the turn of this node begins. It does not come sooner when earlier leavers end. */
-  #turnMs = 0
 
-  constructor(dependencies: PushDependencies, confirmations: Confirmations, nowMs: number) {
+  constructor(dependencies: PushDependencies, turns: Turns, nowMs: number) {
     this.#dependencies = dependencies
-    this.#confirmations = confirmations
-    this.#leftMs = nowMs
+    this.#turns = turns
     this.#outdatedMs = nowMs
   }
 
@@ -69,103 +47,75 @@ export class HandOverSender {
     return this.#pass === undefined && this.#outdatedMs === undefined
   }
 
-  /** Whether the next batch waits neither for a turn nor for a confirmation. */
-  isBatchDue(nowMs: number): boolean {
-    const pass = this.#pass
-    if (pass === undefined || (pass.needsTurn && nowMs < this.#turnMs)) return false
-    if (pass.cursor === FIRST_BATCH) return true
-    const heard = heardPeers(this.#dependencies.membership, nowMs)
-    return !heard.some((peer) => this.#confirmations.isAwaited(peer))
-  }
-
   /** How long this node has nothing to send: until its turn, or for good. */
   idleMs(nowMs: number): number {
-    if (this.isDone) return Number.POSITIVE_INFINITY
-    const waits = this.#pass?.needsTurn && this.#outdatedMs === undefined
-    return waits ? this.#turnMs - nowMs : 0
+    if (this.#outdatedMs !== undefined || this.#pass?.receivers === 'owners') return 0
+    return this.isDone ? Number.POSITIVE_INFINITY : this.#turns.waitMs(nowMs)
   }
 
-  onReplicasChanged(nowMs: number): void {
+  /** `hasNewPeer`: a peer has a new link or is back in the ring, so it may have missed earlier batches. */
+  onRingChanged(hasNewPeer: boolean, nowMs: number): void {
     this.#outdatedMs ??= nowMs
-  }
-
-  /** A peer has a new link or is back in the ring, so it may have missed earlier batches. */
-  onPeerAdded(): void {
+    if (!hasNewPeer) return
+    this.#servingRing = undefined
     this.#servedRing = undefined
-    if (this.#pass !== undefined) this.#pass.ring = undefined
   }
 
-  tick(nowMs: number): void {
-    const { membership, isCongested = () => false } = this.#dependencies
-    this.#turnMs = Math.max(this.#turnMs, this.#leftMs + this.#waitForTurnMs())
-    if (this.#isPassDue(nowMs)) {
+  plan(nowMs: number): Pass | undefined {
+    this.#turns.tick()
+    if (this.#mayBeginAgain(nowMs)) {
       this.#outdatedMs = undefined
-      this.#pass = { receivers: 'owners', ring: membership.placement, cursor: FIRST_BATCH }
+      this.#servingRing = this.#dependencies.membership.placement
+      this.#begin('owners')
     }
-    if (this.#pass === undefined || !this.isBatchDue(nowMs)) return
-    if (!heardPeers(membership, nowMs).some(isCongested)) this.#sendBatch(this.#pass, nowMs)
+    return this.#pass
   }
 
-  #isPassDue(nowMs: number): boolean {
-    if (this.#outdatedMs === undefined) return false
+  #mayBeginAgain(nowMs: number): boolean {
     // The first pass is always completed, so that frequent changes do not starve its last keys.
-    if (this.#pass?.receivers === 'owners') return false
+    if (this.#outdatedMs === undefined || this.#pass?.receivers === 'owners') return false
     const isRingSettled = nowMs - this.#dependencies.membership.ringChangedMs >= HAND_OVER_SETTLE_MS
     return isRingSettled || nowMs - this.#outdatedMs >= HAND_OVER_SETTLE_MS_MAX
   }
 
-  /** Nodes that leave together take their turns in the order of their ids. */
-  #waitForTurnMs(): number {
-    const { membership } = this.#dependencies
-    const leaving = membership.leavingPeers()
-    const eachMs = Math.min(HAND_OVER_TURN_MS, HAND_OVER_TURNS_MS_MAX / leaving.length)
-    // The first one waits, too: all are still busy with the transfers of ownership.
-    return (Math.floor(leaving.length / 4) + sortedIndexOf(leaving, membership.self.id)) * eachMs
+  #begin(receivers: Receivers): void {
+    const { membership, replicaSets } = this.#dependencies
+    const turns = this.#turns
+    this.#pass = {
+      state: 'new',
+      receivers,
+      limits: receivers === 'owners' ? 'slow' : 'all',
+      recipientsOf: (hashHi, limit, nowMs) => {
+        const all =
+          limit === 'slow' ? this.#slowRecipients(hashHi, nowMs) : replicaSets.replicas(hashHi)
+        const linked = all.filter((id) => membership.isLinked(id))
+        turns.keysInPart += linked.length
+        return linked
+      },
+      peers: (nowMs) => heardPeers(membership, nowMs),
+      isWaiting: (nowMs) =>
+        (receivers === 'replicas' && turns.waitMs(nowMs) > 0) ||
+        (this.#pass?.state === 'begun' && turns.awaitsConfirmation(nowMs)),
+      afterBatch: (hasUnreadRows, nowMs) => {
+        if (this.#pass?.state !== 'done') turns.endPartIfFull(nowMs)
+        else if (receivers === 'replicas') this.#pass = undefined
+        else {
+          this.#servedRing = this.#servingRing
+          turns.onOwnersServed(hasUnreadRows)
+          this.#begin('replicas')
+        }
+      },
+    }
   }
 
-  #sendBatch(pass: Pass, nowMs: number): void {
-    const { membership } = this.#dependencies
-    const recipientsOf = (hashHi: number) => {
-      const linked = this.#recipients(pass, hashHi, nowMs).filter((id) => membership.isLinked(id))
-      this.#keysInPart += linked.length
-      return linked
-    }
-    const next = pushNextBatch(this.#dependencies, recipientsOf, pass.cursor, nowMs)
-    if (next === pass.cursor) return
-    if (pass.receivers === 'owners' && (next === undefined || next.isPastSlowLimits)) {
-      this.#servedRing = pass.ring
-      // Without fast limits, all counts are safe now. A kill during a wait would still raise an alert.
-      const needsTurn =
-        next !== undefined || membership.leavingPeers().length >= HAND_OVERS_AT_ONCE_MAX
-      this.#pass = { ...pass, receivers: 'replicas', needsTurn, cursor: FIRST_BATCH }
-    } else if (next === undefined) this.#pass = undefined
-    else {
-      pass.cursor = next
-      this.#endPartIfFull(nowMs)
-    }
-  }
-
-  #recipients({ receivers, cursor }: Pass, hashHi: number, nowMs: number): readonly NodeId[] {
+  /** The first pass serves the owner, or all replicas if that one is silent. No owner is served twice. */
+  #slowRecipients(hashHi: number, nowMs: number): readonly NodeId[] {
     const { membership, replicaSets } = this.#dependencies
     const owner = membership.placement.owner(hashHi)
-    if (owner === undefined || cursor.isPastSlowLimits) return replicaSets.replicas(hashHi)
+    if (owner === undefined) return replicaSets.replicas(hashHi)
     const isServed = this.#servedRing?.owner(hashHi) === owner
     const isHeard = membership.isLinked(owner) && !membership.hasMissedHeartbeat(owner, nowMs)
-    if (receivers === 'owners' && isHeard) return isServed ? [] : [owner]
+    if (this.#pass?.receivers === 'owners' && isHeard) return isServed ? [] : [owner]
     return replicaSets.replicas(hashHi).filter((id) => id !== owner || !isServed)
-  }
-
-  /**
-   * If many nodes leave and few stay, the leavers could send faster than these merge. Each then sends a
-   * part, and waits until the peers have confirmed it.
-   */
-  #endPartIfFull(nowMs: number): void {
-    const { membership } = this.#dependencies
-    const heard = heardPeers(membership, nowMs)
-    const isCrowded = membership.leavingPeers().length >= 2 * heard.length
-    const isFull = this.#keysInPart >= HAND_OVER_PART_KEYS * heard.length
-    if (!isCrowded || !isFull) return
-    this.#keysInPart = 0
-    for (const peer of heard) this.#confirmations.request(peer, 'part', nowMs)
   }
 }

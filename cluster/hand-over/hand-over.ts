@@ -1,14 +1,15 @@
 import type { Counts } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
-import { type PushDependencies, pushedCounts } from '../anti-entropy/push.ts'
+import { pushedCounts } from '../anti-entropy/push.ts'
 import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
-import type { PeerMetadataTable } from '../membership/peer-metadata.ts'
+import type { Pass, PushDependencies, PushJob } from '../push/pusher.ts'
+import type { Placement } from '../ring/placement.ts'
 import { HAND_OVER_MS_MAX } from '../timing.ts'
 import { Confirmations } from './confirmations.ts'
-import { DrainCopies } from './drain-copies.ts'
 import { HandOverSender } from './hand-over-sender.ts'
 import { hasStayingPeer, heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
+import { Turns } from './turns.ts'
 
 /** With full replication, a node that has left waits at most this long for comparisons, which find lost gossip. */
 const HAND_OVER_COMPARISON_MS = 1_000
@@ -16,6 +17,14 @@ const HAND_OVER_COMPARISON_MS = 1_000
 export interface HandOverDependencies extends PushDependencies {
   readonly antiEntropy: AntiEntropy
 }
+
+type Stage =
+  /** This node has not left. */
+  | { readonly name: 'member' }
+  /** The peers hold all keys, and lack only the last counts. Comparisons find those. */
+  | { readonly name: 'comparing'; readonly untilMs: number }
+  /** The peers may lack any key, because replication was partial or they are joining. */
+  | { readonly name: 'sending'; readonly sender: HandOverSender }
 
 /**
  * A node L that has left makes sure that each peer P that stays has its counts, before it ends.
@@ -28,52 +37,45 @@ export interface HandOverDependencies extends PushDependencies {
  * with the new ring. If P leaves later, it hands the counts over itself. So they reach a node that
  * stays, however many leave at once.
  *
- * With full replication, active peers have all counts but the last ones. L then only compares its counts
- * with them, instead of sending all.
- *
  * Limits that were set at run time reach each node before it becomes active. So if only joiners stay,
  * L waits until one of them is active.
  */
-export class HandOver {
+export class HandOver implements PushJob {
   readonly #dependencies: HandOverDependencies
   readonly #gossipSchedule: GossipSchedule
   readonly #confirmations: Confirmations
-  readonly #drainCopies: DrainCopies
-  /** Undefined until this node leaves. */
-  #startMs: number | undefined
-  #tickedMs = 0
-  /** Undefined if the peers that stay hold all keys anyway. */
-  #sender: HandOverSender | undefined
-  /** Without a sender: until when this node waits for comparisons. */
-  #comparesUntilMs = 0
+  #stage: Stage = { name: 'member' }
+  #leftMs: number | undefined
   /** The ring to which the counts are handed over. Undefined if the hand-over has to begin again. */
-  #view: number | undefined
-  #members: ReadonlySet<NodeId> = new Set()
-  /** The peers that this node has asked to confirm everything, for this ring. */
-  readonly #askedPeers = new Set<NodeId>()
+  #ring: Placement | undefined
   /** Stays true if links close afterwards. Only late counts make it false again. */
   #wasConfirmed = false
   /** The value of `ReplicatedState.ownWrites` that the hand-over covers. */
   #coveredWrites = 0
 
-  constructor(
-    dependencies: HandOverDependencies,
-    gossipSchedule: GossipSchedule,
-    peerMetadata: PeerMetadataTable,
-  ) {
+  constructor(dependencies: HandOverDependencies, gossipSchedule: GossipSchedule) {
     this.#dependencies = dependencies
     this.#gossipSchedule = gossipSchedule
     this.#confirmations = new Confirmations(dependencies.outbox)
-    this.#drainCopies = new DrainCopies(dependencies, peerMetadata)
   }
 
   start(nowMs: number): void {
     const { membership, state } = this.#dependencies
-    this.#startMs = nowMs
-    this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
+    this.#leftMs = nowMs
     this.#coveredWrites = state.ownWrites
+    if (this.#stage.name === 'sending') return
     if (membership.mode.wasPartialSince(0) || membership.joiningPeers().length > 0)
       this.#sendAll(nowMs)
+    else this.#compare(nowMs)
+  }
+
+  #compare(nowMs: number): void {
+    this.#stage = { name: 'comparing', untilMs: nowMs + HAND_OVER_COMPARISON_MS }
+  }
+
+  #sendAll(nowMs: number): void {
+    const turns = new Turns(this.#dependencies.membership, this.#confirmations, nowMs)
+    this.#stage = { name: 'sending', sender: new HandOverSender(this.#dependencies, turns, nowMs) }
   }
 
   /**
@@ -97,30 +99,24 @@ export class HandOver {
    */
   includeLateCounts(nowMs: number): void {
     const { membership, state, outbox } = this.#dependencies
-    if (this.#startMs === undefined || state.ownWrites === this.#coveredWrites) return
+    if (this.#stage.name === 'member' || state.ownWrites === this.#coveredWrites) return
     this.#coveredWrites = state.ownWrites
     this.#wasConfirmed = false
-    this.#askedPeers.clear()
+    this.#confirmations.invalidate()
     const deltaFor = this.takeFinalDelta(nowMs)
     for (const peer of stayingPeers(membership))
       for (const counts of deltaFor(peer)) outbox.send(peer, pushedCounts(counts))
   }
 
-  /** Whether work is in progress that needs the next tick. */
-  get isActive(): boolean {
-    if (this.#startMs === undefined) return this.#drainCopies.isActive
-    return this.#sender?.isBatchDue(this.#tickedMs) === true
-  }
-
   /** See `HandOverSender.idleMs`. */
   idleMs(nowMs: number): number {
-    const isSameRing = this.#dependencies.membership.placement.view === this.#view
-    return isSameRing ? (this.#sender?.idleMs(nowMs) ?? 0) : 0
+    const stage = this.#stage
+    return stage.name === 'sending' && this.#isRingCurrent ? stage.sender.idleMs(nowMs) : 0
   }
 
   /** Whether the node may end: its counts are confirmed, or it has no link on which they could be. */
   get isComplete(): boolean {
-    if (this.#startMs === undefined || this.#wasConfirmed) return true
+    if (this.#stage.name === 'member' || this.#wasConfirmed) return true
     const { membership } = this.#dependencies
     if (hasStayingPeer(membership)) return false
     // A dead peer with an open link may only be stalled, and may lack keys of this node.
@@ -137,18 +133,16 @@ export class HandOver {
 
   /** How much longer the node waits for `isComplete`. */
   remainingMs(nowMs: number): number {
-    return Math.max(0, (this.#startMs ?? nowMs) + HAND_OVER_MS_MAX - nowMs)
+    return Math.max(0, (this.#leftMs ?? nowMs) + HAND_OVER_MS_MAX - nowMs)
   }
 
   /** A peer with a new link has got nothing on it, and a comparison with it begins. */
   onLinkUp(_peer: NodeId, nowMs: number): void {
-    this.#view = undefined
-    this.#sender?.onPeerAdded()
-    this.#comparesUntilMs = nowMs + HAND_OVER_COMPARISON_MS
+    this.#ring = undefined
+    if (this.#stage.name === 'comparing') this.#compare(nowMs)
   }
 
   onLinkDown(peer: NodeId): void {
-    this.#askedPeers.delete(peer)
     this.#confirmations.forget(peer)
   }
 
@@ -157,43 +151,39 @@ export class HandOver {
     this.#wasConfirmed ||= this.#haveAllConfirmed(nowMs)
   }
 
-  tick(nowMs: number): void {
-    if (this.#startMs === undefined) {
-      this.#drainCopies.tick(nowMs)
-      return
-    }
-    this.#tickedMs = nowMs
-    const { membership } = this.#dependencies
-    if (membership.placement.view !== this.#view) this.#beginAgain(nowMs)
-    this.#sender?.tick(nowMs)
+  plan(nowMs: number): Pass | undefined {
+    if (this.#stage.name !== 'member' && !this.#isRingCurrent) this.#beginAgain(nowMs)
+    return this.#stage.name === 'sending' ? this.#stage.sender.plan(nowMs) : undefined
+  }
+
+  /** Call it after the `Pusher`, so that a request follows the last batch at once. */
+  requestConfirmations(nowMs: number): void {
+    if (this.#stage.name === 'member') return
     this.#confirmations.tick(nowMs)
-    for (const peer of stayingPeers(membership)) {
-      if (this.#askedPeers.has(peer) || !this.#isAllSentTo(peer, nowMs)) continue
-      this.#askedPeers.add(peer)
-      this.#confirmations.request(peer, 'all', nowMs)
-    }
+    for (const peer of stayingPeers(this.#dependencies.membership))
+      if (this.#isAllSentTo(peer, nowMs)) this.#confirmations.requestAllOnce(peer, nowMs)
     this.#wasConfirmed ||= this.#haveAllConfirmed(nowMs)
   }
 
-  #beginAgain(nowMs: number): void {
-    const { view, members } = this.#dependencies.membership.placement
-    if (members.some((id) => !this.#members.has(id))) this.#sender?.onPeerAdded()
-    this.#members = new Set(members)
-    this.#view = view
-    this.#askedPeers.clear()
-    // Only joiners can stay now, and they may lack any key.
-    if (members.length === 0) this.#sendAll(nowMs)
-    this.#sender?.onReplicasChanged(nowMs)
+  get #isRingCurrent(): boolean {
+    return this.#ring?.view === this.#dependencies.membership.placement.view
   }
 
-  #sendAll(nowMs: number): void {
-    this.#sender ??= new HandOverSender(this.#dependencies, this.#confirmations, nowMs)
+  #beginAgain(nowMs: number): void {
+    const { placement } = this.#dependencies.membership
+    const hasNewPeer = placement.members.some((id) => !this.#ring?.has(id))
+    this.#ring = placement
+    this.#confirmations.invalidate()
+    // Without members, only joiners can stay.
+    if (this.#stage.name === 'comparing' && placement.members.length === 0) this.#sendAll(nowMs)
+    if (this.#stage.name === 'sending') this.#stage.sender.onRingChanged(hasNewPeer, nowMs)
   }
 
   #isAllSentTo(peer: NodeId, nowMs: number): boolean {
-    if (this.#sender !== undefined) return this.#sender.isDone
+    const stage = this.#stage
+    if (stage.name !== 'comparing') return stage.name === 'sending' && stage.sender.isDone
     const { antiEntropy } = this.#dependencies
-    return nowMs >= this.#comparesUntilMs || (!antiEntropy.isActive && antiEntropy.isSynced(peer))
+    return nowMs >= stage.untilMs || (!antiEntropy.isActive && antiEntropy.isSynced(peer))
   }
 
   /**
@@ -202,13 +192,12 @@ export class HandOver {
    */
   #haveAllConfirmed(nowMs: number): boolean {
     const { membership } = this.#dependencies
-    const { placement } = membership
-    if (this.#askedPeers.size === 0 || placement.view !== this.#view) return false
-    if (this.#mayLackReceiver) return false
-    const peers = this.#sender ? stayingPeers(membership) : heardPeers(membership, nowMs)
+    const isSending = this.#stage.name === 'sending'
+    if (!this.#isRingCurrent || (isSending && this.#mayLackReceiver)) return false
+    const peers = isSending ? stayingPeers(membership) : heardPeers(membership, nowMs)
     return (
-      peers.some((peer) => placement.has(peer)) &&
-      peers.every((peer) => this.#askedPeers.has(peer) && !this.#confirmations.isAwaited(peer))
+      peers.some((peer) => membership.placement.has(peer)) &&
+      peers.every((peer) => this.#confirmations.hasConfirmedAll(peer))
     )
   }
 
@@ -216,6 +205,6 @@ export class HandOver {
   get #mayLackReceiver(): boolean {
     const { membership, replicaSets } = this.#dependencies
     const unlinked = membership.placement.members.filter((id) => !membership.isLinked(id))
-    return this.#sender !== undefined && unlinked.length >= replicaSets.replicationFactor
+    return unlinked.length >= replicaSets.replicationFactor
   }
 }

@@ -20,7 +20,7 @@ export const FLEETS: readonly Defect[] = [
     'copies-not-handed-over',
     'a leaving node sends only its latest counts',
     'cluster/hand-over/hand-over-sender.ts',
-    "this.#pass = { receivers: 'owners', ring: membership.placement, cursor: FIRST_BATCH }",
+    "this.#begin('owners')",
     '',
   ),
   defect(

@@ -1,7 +1,5 @@
-import {
-  HAND_OVER_SETTLE_MS,
-  HAND_OVERS_AT_ONCE_MAX,
-} from '../../../cluster/hand-over/hand-over-sender.ts'
+import { HAND_OVER_SETTLE_MS } from '../../../cluster/hand-over/hand-over-sender.ts'
+import { HAND_OVERS_AT_ONCE_MAX } from '../../../cluster/hand-over/turns.ts'
 import { STALL_MS } from '../../../cluster/timing.ts'
 import type { BackgroundWork } from './background-work.ts'
 

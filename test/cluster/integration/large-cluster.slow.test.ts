@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { HAND_OVER_TURNS_MS_MAX } from '../../../cluster/hand-over/hand-over-sender.ts'
+import { HAND_OVER_TURNS_MS_MAX } from '../../../cluster/hand-over/turns.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
 import { turnMsMax } from '../../../cluster/timing.ts'
 import type { Transport } from '../../../cluster/transport.ts'
