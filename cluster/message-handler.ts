@@ -1,11 +1,11 @@
 import type { Counts, MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
+import { kindOfRepair } from './anti-entropy/push.ts'
 import type { EntryReplication } from './entries/entry-replication.ts'
 import type { Heartbeats } from './gossip/heartbeats.ts'
 import type { HandOver } from './hand-over/hand-over.ts'
 import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
-import type { KeyFetch } from './hand-over/key-fetch.ts'
 import { handsOverAll } from './hand-over/peers-of-leaver.ts'
 import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import type { ClockOffsets } from './membership/clock-offsets.ts'
@@ -14,20 +14,19 @@ import type { Membership } from './membership/membership.ts'
 import type { MembershipSync } from './membership/membership-sync.ts'
 import type { PeerMetadataTable } from './membership/peer-metadata.ts'
 import type { Refusals } from './membership/refusals.ts'
-import {
-  type ForwardMessage,
-  type GossipMessage,
-  type Heartbeat,
-  type HeartbeatMessage,
-  type LocalSyncMessage,
-  type MemberRecord,
-  type MembershipSyncMessage,
-  type Message,
-  type OwnershipTransferMessage,
-  type RepairMessage,
-  type ReplyMessage,
-  type SettingsMessage,
-  UNSOLICITED_ROUND,
+import type {
+  ForwardMessage,
+  GossipMessage,
+  Heartbeat,
+  HeartbeatMessage,
+  LocalSyncMessage,
+  MemberRecord,
+  MembershipSyncMessage,
+  Message,
+  OwnershipTransferMessage,
+  RepairMessage,
+  ReplyMessage,
+  SettingsMessage,
 } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { PartitionWeightTables } from './partition/weight-tables.ts'
@@ -35,6 +34,7 @@ import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { Zones } from './replication/zones.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
+import type { AwaitedKeys } from './routing/awaited-keys.ts'
 import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import type { RequestRouter } from './routing/request-router.ts'
 import { FORWARD_STALE_MS } from './routing/resource-limits.ts'
@@ -45,7 +45,7 @@ export interface MessageHandlerDependencies {
   readonly antiEntropy: AntiEntropy
   readonly handOver: HandOver
   readonly handOverReceiver: HandOverReceiver
-  readonly keyFetch: KeyFetch
+  readonly awaitedKeys: AwaitedKeys
   readonly membershipSync: MembershipSync
   readonly refusals: Refusals
   readonly ownershipTransfer: OwnershipTransfer
@@ -76,7 +76,7 @@ export class MessageHandler {
   readonly #antiEntropy: AntiEntropy
   readonly #handOver: HandOver
   readonly #handOverReceiver: HandOverReceiver
-  readonly #keyFetch: KeyFetch
+  readonly #awaitedKeys: AwaitedKeys
   readonly #membershipSync: MembershipSync
   readonly #refusals: Refusals
   readonly #ownershipTransfer: OwnershipTransfer
@@ -99,7 +99,7 @@ export class MessageHandler {
     this.#antiEntropy = dependencies.antiEntropy
     this.#handOver = dependencies.handOver
     this.#handOverReceiver = dependencies.handOverReceiver
-    this.#keyFetch = dependencies.keyFetch
+    this.#awaitedKeys = dependencies.awaitedKeys
     this.#membershipSync = dependencies.membershipSync
     this.#refusals = dependencies.refusals
     this.#ownershipTransfer = dependencies.ownershipTransfer
@@ -154,7 +154,7 @@ export class MessageHandler {
         this.#handOver.onConfirmed(from, message.id, nowMs)
         break
       case 'key-request':
-        this.#keyFetch.onRequest(from, message.key, nowMs)
+        this.#awaitedKeys.onRequest(from, message.key, nowMs)
         break
       case 'key-sent':
         this.#requestRouter.onKeyFetched(from, message.key, nowMs)
@@ -292,10 +292,9 @@ export class MessageHandler {
   }
 
   #onRepair(from: NodeId, repair: RepairMessage, nowMs: number): void {
-    const isHandOver =
-      repair.round === UNSOLICITED_ROUND && this.#membership.record(from)?.state === 'left'
-    // The answer to a key fetch looks like a hand-over.
-    if (isHandOver && handsOverAll(this.#membership) && !this.#requestRouter.isFetching) return
+    const sender = this.#membership.record(from)?.state
+    const kind = kindOfRepair(repair, sender, this.#awaitedKeys.isFetching)
+    if (kind === 'hand-over' && handsOverAll(this.#membership)) return
     const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
     const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
     if (result.dropped !== undefined) this.#handOverReceiver.onCountsDropped(from)

@@ -8,7 +8,6 @@ import { Gossiper } from './gossip/gossiper.ts'
 import { Heartbeats } from './gossip/heartbeats.ts'
 import { HandOver } from './hand-over/hand-over.ts'
 import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
-import { KeyFetch } from './hand-over/key-fetch.ts'
 import { handsOverAll } from './hand-over/peers-of-leaver.ts'
 import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
@@ -69,7 +68,7 @@ export class Replica {
   readonly entries: EntryReplication
   readonly handOver: HandOver
   readonly #handOverReceiver: HandOverReceiver
-  readonly #keyFetch: KeyFetch
+  readonly #awaitedKeys: AwaitedKeys
   readonly keyQueues = new KeyQueues()
   readonly budget = new WorkBudget({
     rowCount: () => this.#state.rowCount,
@@ -152,7 +151,7 @@ export class Replica {
     const moving = { ...pushing, antiEntropy }
     this.handOver = new HandOver(moving, this.#gossipSchedule)
     this.#handOverReceiver = new HandOverReceiver(moving)
-    this.#keyFetch = new KeyFetch(state, outbox)
+    this.#awaitedKeys = new AwaitedKeys(pushing)
     const drainCopies = new DrainCopies(membership, peerMetadata)
     this.#pusher = new Pusher(pushing, [this.handOver, drainCopies, new DisplacedKeys(pushing)])
     this.localModeSync = new LocalModeSync({ membership, state, antiEntropy, outbox }, nowMs)
@@ -179,7 +178,7 @@ export class Replica {
     this.#requestRouter = new RequestRouter({
       membership,
       routeSelector: this.#routeSelector,
-      awaitedKeys: new AwaitedKeys({ membership, replicaSets, keyFetch: this.#keyFetch }),
+      awaitedKeys: this.#awaitedKeys,
       keyQueues: this.keyQueues,
       forwarder,
       ownershipTransfer: this.#ownershipTransfer,
@@ -216,7 +215,7 @@ export class Replica {
       antiEntropy: this.#antiEntropy,
       handOver: this.handOver,
       handOverReceiver: this.#handOverReceiver,
-      keyFetch: this.#keyFetch,
+      awaitedKeys: this.#awaitedKeys,
       localModeSync: this.localModeSync,
       entries: this.entries,
       ownershipTransfer: this.#ownershipTransfer,

@@ -1,27 +1,24 @@
 import type { KeyRef } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { KeyFetch } from '../hand-over/key-fetch.ts'
-import type { Membership } from '../membership/membership.ts'
-import type { ReplicaSets } from '../replication/replica-sets.ts'
-import type { Placement } from '../ring/placement.ts'
-
-interface AwaitedKeysDependencies {
-  readonly membership: Membership
-  readonly replicaSets: ReplicaSets
-  readonly keyFetch: KeyFetch
-}
+import { pushedCounts } from '../anti-entropy/push.ts'
+import type { PushDependencies } from '../push/pusher.ts'
 
 /**
  * If all replicas of a key leave together, its new owner has no counts until their hand-over. So the
- * first check of such a key waits while the owner fetches them from the former one.
+ * first check of such a key waits while the owner fetches them from the former one. O is the new owner,
+ * and L a former replica:
+ *
+ *     O → L  key-request
+ *     L → O  counts ...    all that L has of this key
+ *     L → O  key-sent
  */
 export class AwaitedKeys {
-  readonly #dependencies: AwaitedKeysDependencies
+  readonly #dependencies: PushDependencies
   /** The former owner of each key that is being fetched, by the position of the key. */
   readonly #fetching = new Map<number, NodeId | undefined>()
   readonly #fetched = new Set<number>()
 
-  constructor(dependencies: AwaitedKeysDependencies) {
+  constructor(dependencies: PushDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -36,12 +33,19 @@ export class AwaitedKeys {
   }
 
   /** Returns false if the key needs no fetch. All former replicas are asked, in case the owner is late. */
-  fetch(key: KeyRef): boolean {
-    const sources = this.#sourcesOf(key.hashHi)
+  fetch({ rule, hashHi, hashLo }: KeyRef): boolean {
+    const sources = this.#sourcesOf(hashHi)
     if (sources === undefined) return false
-    this.#fetching.set(key.hashHi, sources[0])
-    for (const peer of sources) this.#dependencies.keyFetch.request(peer, key)
+    this.#fetching.set(hashHi, sources[0])
+    const request = { type: 'key-request', key: { rule, hashHi, hashLo } } as const
+    for (const peer of sources) this.#dependencies.outbox.send(peer, request)
     return true
+  }
+
+  onRequest(from: NodeId, key: KeyRef, nowMs: number): void {
+    const { state, outbox } = this.#dependencies
+    for (const counts of state.allCountsOf(key, nowMs)) outbox.send(from, pushedCounts(counts))
+    outbox.send(from, { type: 'key-sent', key })
   }
 
   /** Whether the counts of this peer complete the fetch of the key. */
@@ -57,20 +61,15 @@ export class AwaitedKeys {
 
   /** The former replicas of a key, if all of them are leaving and it is not fetched yet. */
   #sourcesOf(hashHi: number): readonly NodeId[] | undefined {
-    const former = this.#formerRing()
-    if (former === undefined || this.#fetched.has(hashHi)) return undefined
-    const { membership, replicaSets } = this.#dependencies
-    const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)
-    return replicas.some((id) => membership.placement.has(id)) ? undefined : replicas
-  }
-
-  /** The ring with the peers that are still leaving. Undefined if they are too few to have all copies. */
-  #formerRing(): Placement | undefined {
     const { membership, replicaSets } = this.#dependencies
     const leaving = membership.leavingPeers()
-    if (leaving.length >= replicaSets.replicationFactor && membership.mode.wasPartialSince(0))
-      return membership.ring.including('leaving', leaving)
-    if (this.#fetched.size > 0) this.#fetched.clear()
-    return undefined
+    if (leaving.length < replicaSets.replicationFactor || !membership.mode.wasPartialSince(0)) {
+      if (this.#fetched.size > 0) this.#fetched.clear()
+      return undefined
+    }
+    if (this.#fetched.has(hashHi)) return undefined
+    const former = membership.ring.including('leaving', leaving)
+    const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)
+    return replicas.some((id) => membership.placement.has(id)) ? undefined : replicas
   }
 }

@@ -99,11 +99,6 @@ export class RequestRouter {
     return this.#keyQueues.has(hashHi) || this.#awaitedKeys.lacksOwn(hashHi)
   }
 
-  /** Whether a check waits for the counts of its key. */
-  get isFetching(): boolean {
-    return this.#awaitedKeys.isFetching
-  }
-
   dispatch(check: InFlightCheck, route: CheckRoute, nowMs: number): void {
     if ((route === 'self' || route === 'wait') && this.#hold(check, route, nowMs)) return
     if (route === 'self' || hasExpired(check, nowMs)) this.#decideLocally(check, nowMs)
