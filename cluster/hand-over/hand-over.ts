@@ -8,7 +8,7 @@ import type { Placement } from '../ring/placement.ts'
 import { HAND_OVER_MS_MAX } from '../timing.ts'
 import { Confirmations } from './confirmations.ts'
 import { HandOverSender } from './hand-over-sender.ts'
-import { hasStayingPeer, heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
+import { heardPeers, isLastNode, stayingPeers } from './peers-of-leaver.ts'
 import { Turns } from './turns.ts'
 
 /** With full replication, a node that has left waits at most this long for comparisons, which find lost gossip. */
@@ -118,7 +118,7 @@ export class HandOver implements PushJob {
   get isComplete(): boolean {
     if (this.#stage.name === 'member' || this.#wasConfirmed) return true
     const { membership } = this.#dependencies
-    if (hasStayingPeer(membership)) return false
+    if (stayingPeers(membership).length > 0) return false
     // A dead peer with an open link may only be stalled, and may lack keys of this node.
     const isDead = (id: NodeId) => membership.shownState(id) === 'dead'
     const mayGetPeerBack =

@@ -12,15 +12,7 @@ export function handsOverAll({ self, mode }: Membership): boolean {
 
 /** The linked peers that have neither left nor died. */
 export function stayingPeers(membership: Membership): NodeId[] {
-  return membership.linkedPeers().filter((id) => isStaying(membership, id))
-}
-
-export function hasStayingPeer(membership: Membership): boolean {
-  return membership.linkedPeers().some((id) => isStaying(membership, id))
-}
-
-function isStaying(membership: Membership, id: NodeId): boolean {
-  return !isGone(membership.record(id)?.state ?? 'left')
+  return membership.linkedPeers().filter((id) => !isGone(membership.record(id)?.state ?? 'left'))
 }
 
 /** The staying peers that are not silent. */
