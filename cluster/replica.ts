@@ -41,10 +41,11 @@ import { KeyQueues } from './routing/key-queues.ts'
 import { OwnershipTransfer } from './routing/ownership-transfer.ts'
 import { type CheckRoute, RequestRouter } from './routing/request-router.ts'
 import { type Decider, RouteSelector } from './routing/route-selector.ts'
-import { DECISION_INPUTS, ROUTINE, TickSchedule } from './tick-schedule.ts'
+import { Load } from './scheduler/load.ts'
+import { DECISION_INPUTS, ROUTINE, TickSchedule } from './scheduler/tick-schedule.ts'
+import { WorkBudget } from './scheduler/work-budget.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK, SWEEP_TICKS_MIN } from './timing.ts'
 import type { LinkChange } from './transport.ts'
-import { WorkBudget } from './work-budget.ts'
 
 /**
  * The cluster side of one node: it creates the components and connects them. It does no I/O.
@@ -70,7 +71,9 @@ export class Replica {
   readonly #handOverReceiver: HandOverReceiver
   readonly #awaitedKeys: AwaitedKeys
   readonly keyQueues = new KeyQueues()
+  readonly load = new Load()
   readonly budget = new WorkBudget({
+    load: this.load,
     rowCount: () => this.#state.rowCount,
     isUrgent: () => this.#ownershipTransfer.isPending && this.membership.self.state === 'active',
   })
@@ -143,7 +146,7 @@ export class Replica {
       outbox,
     )
     const hasOtherRules = (peer: NodeId) => this.peerMetadata.hasOtherRules(peer)
-    const isLate = (atMs: number) => this.#forwarder.isLate(atMs)
+    const isLate = (atMs: number) => membership.mode.isLarge && this.load.isLate(atMs)
     const pushing = { membership, replicaSets, state, outbox, budget, isCongested }
     const comparing = { ...pushing, random, hasOtherRules, isLate }
     const antiEntropy = new AntiEntropy(self.id, comparing, nowMs)
@@ -165,6 +168,7 @@ export class Replica {
       forwardTimeoutMs,
       self.incarnation,
       regions,
+      this.load,
     )
     this.#forwarder = forwarder
     this.#ownershipTransfer = new OwnershipTransfer({
@@ -585,6 +589,7 @@ export class Replica {
 
   /** Extends deadlines by the stall: this node was late, not its peers. */
   #compensateStall(stallMs: number, lateMs: number, nowMs: number): void {
+    this.load.onStall(nowMs)
     this.#forwarder.compensateStall(stallMs, nowMs)
     this.#joinBarrier.compensateStall(stallMs)
     this.#ownershipTransfer.compensateStall(stallMs)

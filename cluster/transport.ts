@@ -1,5 +1,8 @@
 import type { NodeId } from '../crdt/node-id.ts'
 
+/** A peer is congested above this number of queued bytes. Repairs and hand-overs then wait. */
+export const CONGESTED_BYTES = 256 * 1024
+
 /**
  * The interface through which a node talks to its peers.
  *

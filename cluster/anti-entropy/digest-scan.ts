@@ -3,7 +3,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import { DIGEST_BUCKETS } from '../../crdt/slice-digest.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
-import type { WorkBudget } from '../work-budget.ts'
+import type { WorkBudget } from '../scheduler/work-budget.ts'
 import { REPAIR_JOBS_MAX } from './resource-limits.ts'
 
 /** A comparison with a peer that this node started, or that the peer requested. */

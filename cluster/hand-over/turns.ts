@@ -7,7 +7,7 @@ import { heardPeers } from './peers-of-leaver.ts'
 const HAND_OVER_TURN_MS = 250
 export const HAND_OVER_TURNS_MS_MAX = 7_000
 /** If more nodes leave together, they take turns even without fast limits. */
-export const HAND_OVERS_AT_ONCE_MAX = 24
+const HAND_OVERS_AT_ONCE_MAX = 24
 /** If many leave, each sends a peer about so many keys, and then waits for its confirmation. */
 const HAND_OVER_PART_KEYS = 2_048
 

@@ -116,8 +116,6 @@ export const SEED_ADDRESSES_MAX = 256
  * read is treated as dead.
  */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024
-/** Above this number of queued bytes, no further counts are sent to a joining peer. */
-export const CONGESTED_BYTES = 256 * 1024
 /** Above this number of queued bytes, gossip takes the stream of libp2p, so that it delays no checks. */
 export const GOSSIP_QUEUED_BYTES_MAX = 64 * 1024
 /**

@@ -4,7 +4,7 @@ import type { Membership } from '../membership/membership.ts'
 import type { Outbox } from '../outbox.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
-import type { WorkBudget } from '../work-budget.ts'
+import type { WorkBudget } from '../scheduler/work-budget.ts'
 
 export interface PushDependencies {
   readonly membership: Membership

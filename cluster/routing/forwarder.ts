@@ -6,6 +6,7 @@ import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
 import { REGION_WAIT_MS } from '../regions/resource-limits.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
+import { Load } from '../scheduler/load.ts'
 import { HOPS_MAX } from '../wire/resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
@@ -28,12 +29,6 @@ import {
   OWNERSHIP_TRANSFER_MS_MAX,
 } from './resource-limits.ts'
 
-/**
- * For this time after a late tick, a node of a large cluster gives the owner the time of all attempts
- * but the last. Its peers are probably as late, and further attempts would add to their work (as in
- * Lifeguard, Dadgar et al. 2018). The last attempt is for a replica: this node may have no counts.
- */
-const LATE_NODE_MS = 5_000
 /**
  * The forward timeout of the undo of a refused check. No client waits for it, so it outlasts a pause
  * of the peer, and no second node gives the same tokens back.
@@ -64,7 +59,7 @@ interface PendingForward {
    */
   hedgeMs: number
   isHedged: boolean
-  /** See `LATE_NODE_MS`. Further stalls do not extend the deadline then. */
+  /** See `Forwarder.#isLate`. Further stalls do not extend the deadline then. */
   readonly isSenderLate: boolean
   /** How many attempts its timeout uses up. */
   readonly attempts: number
@@ -109,6 +104,7 @@ export class Forwarder {
   readonly #random: Random
   readonly #timeoutMsMax: number
   readonly #regions: Regions | undefined
+  readonly #load: Load
   readonly #peerHealth = new Map<NodeId, PeerHealth>()
   readonly #batches: ForwardBatches
   readonly #pending = new InFlightTable<PendingForward>()
@@ -120,7 +116,6 @@ export class Forwarder {
   /** In a large cluster, each peer answers too few checks for its latencies to be recent. */
   isInLargeCluster = false
   #timedOutMs = Number.NEGATIVE_INFINITY
-  #stalledMs = Number.NEGATIVE_INFINITY
 
   /**
    * `incarnation` determines the first id of a check. Decisions for an earlier process of this node
@@ -133,7 +128,9 @@ export class Forwarder {
     timeoutMsMax: number,
     incarnation = 0,
     regions?: Regions,
+    load = new Load(),
   ) {
+    this.#load = load
     this.#regions = regions
     this.#nextId = incarnation % FIRST_ID_MAX
     this.#batches = new ForwardBatches(state, outbox)
@@ -194,7 +191,7 @@ export class Forwarder {
   ): void {
     if (this.#pending.size === 0) this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     const id = ++this.#nextId
-    const isSenderLate = this.isLate(nowMs) && !check.undoesOwnCheck
+    const isSenderLate = this.#isLate(nowMs) && !check.undoesOwnCheck
     const attempts = isSenderLate && check.triedNodes.length === 0 ? FORWARD_ATTEMPTS_MAX - 1 : 1
     const timeoutMs = Math.max(
       this.#timeoutMs(target, nowMs),
@@ -252,12 +249,16 @@ export class Forwarder {
 
   /** Whether checks have just timed out although this node is not late, so that overload is unlikely. */
   suspectsSplit(nowMs: number): boolean {
-    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.isLate(nowMs)
+    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.#isLate(nowMs)
   }
 
-  /** See `LATE_NODE_MS`. */
-  isLate(nowMs: number): boolean {
-    return this.isInLargeCluster && nowMs - this.#stalledMs < LATE_NODE_MS
+  /**
+   * A late node of a large cluster gives the owner the time of all attempts but the last. Its peers are probably
+   * as late, and further attempts would add to their work (as in Lifeguard, Dadgar et al. 2018). The last
+   * attempt is for a replica: this node may have no counts.
+   */
+  #isLate(nowMs: number): boolean {
+    return this.isInLargeCluster && this.#load.isLate(nowMs)
   }
 
   /**
@@ -265,7 +266,7 @@ export class Forwarder {
    * late, and its stalls extend them.
    */
   defaultDeadline(nowMs: number): Deadline | undefined {
-    if (!this.isLate(nowMs) || this.#regions?.own !== undefined) return undefined
+    if (!this.#isLate(nowMs) || this.#regions?.own !== undefined) return undefined
     const waitMs = Math.max(OWNERSHIP_TRANSFER_MS_MAX, FORWARD_ATTEMPTS_MAX * this.#timeoutMsMax)
     return { atMs: nowMs + waitMs, isAnswered: false }
   }
@@ -444,7 +445,6 @@ export class Forwarder {
 
   /** This node was stalled for `stallMs`: extends the deadlines of checks that it sent before. */
   compensateStall(stallMs: number, nowMs: number): void {
-    this.#stalledMs = nowMs
     this.#pending.forEach((pending) => {
       if (pending.sentMs <= nowMs - stallMs && !pending.isSenderLate) pending.deadlineMs += stallMs
     })

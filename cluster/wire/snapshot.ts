@@ -1,6 +1,6 @@
 import { NO_COUNTS, type RequestedBuckets } from '../../crdt/counts.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
-import { STEP_ROWS_MAX } from '../work-budget.ts'
+import { STEP_ROWS_MAX } from '../scheduler/work-budget.ts'
 import { decodeMessage, encodeMessage } from './message-codec.ts'
 import { SNAPSHOT_PROTOCOL_VERSION } from './protocol-version.ts'
 import { FRAME_BYTES_MAX } from './resource-limits.ts'

@@ -4,6 +4,7 @@ import type { CopiesWanted } from '../../cluster/membership/cluster-mode.ts'
 import type { Message } from '../../cluster/message.ts'
 import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { Random } from '../../cluster/random.ts'
+import { CONGESTED_BYTES } from '../../cluster/transport.ts'
 import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/node-id.ts'
 import type { Answer, CheckRequest, Rejection } from '../../src/core/limiter/check.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../../src/core/limiter/key-hash.ts'
@@ -430,6 +431,7 @@ export class Simulation implements HostObserver, FaultTarget {
         forwardTimeoutMs: options.forwardTimeoutMs ?? 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
+        isCongested: (peer) => (this.#hosts.get(peer)?.unreadBytes(id) ?? 0) > CONGESTED_BYTES,
         compactAfterMs: options.compactAfterMs,
         ...calendarOptionsOf(options.rules),
         ...descriptionOf(options, this.nodeIds.indexOf(id)),

@@ -30,9 +30,12 @@ export function openProtocols(
 ): Listeners {
   const { checks, shedding, recorders, runtime, control, insight, credentials, log } = dependencies
   const { driver, status, clusterAdmin } = runtime
-  shedding.lateCallers.watchTicks(() => driver.overdueMs)
-  driver.onTick((nowMs, lateMs) => {
-    shedding.observeLag(lateMs, nowMs)
+  shedding.lateCallers.watch({
+    overdueMs: () => driver.overdueMs,
+    backlogMs: () => driver.load.backlogMs(driver.timeMs()),
+  })
+  driver.onTick((nowMs) => {
+    shedding.observeLag(driver.load.lagMs, nowMs)
     if (shedding.active) recorders.timeline.observe('overload', driver.name, nowMs)
   })
   const listeners = new Listeners(

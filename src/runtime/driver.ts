@@ -3,6 +3,8 @@ import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
 import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
+import type { Load } from '../../cluster/scheduler/load.ts'
+import { Scheduler } from '../../cluster/scheduler/scheduler.ts'
 import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/timing.ts'
 import type { LinkChange, Transport } from '../../cluster/transport.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -22,16 +24,13 @@ import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { CarriedUse, type Target } from './carried-use/carried-use.ts'
 import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
-import { Inbox } from './cluster/inbox.ts'
 import { MemberLog } from './cluster/member-log.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
 import { OrderedRequests } from './ordering/ordered-requests.ts'
-import { BackgroundWork } from './timing/background-work.ts'
+import { watchAccepts } from './timing/accepts.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
-import { EventLoopLag } from './timing/event-loop-lag.ts'
 import { FlushScheduler } from './timing/flush-scheduler.ts'
-import { LeaverBackOff } from './timing/leaver-back-off.ts'
 import { TickTimer } from './timing/tick-timer.ts'
 
 export interface DriverDependencies {
@@ -49,13 +48,12 @@ export interface DriverDependencies {
   readonly tracing?: Tracing | undefined
 }
 
-/** `lateMs`: how much later than planned the tick runs. */
-export type TickListener = (nowMs: number, lateMs: number) => void
+export type TickListener = (nowMs: number) => void
 
 /**
  * Gives the core time and sockets. It passes checks, frames and ticks to the state machine, and
- * carries out the effects that it returns. `FlushScheduler` collects effects, so that all messages
- * for one peer leave in one frame.
+ * carries out the effects that it returns. `Scheduler` says when frames and ticks have their turn.
+ * `FlushScheduler` collects effects, so that all messages for one peer leave in one frame.
  */
 export class Driver implements LimiterBackend {
   readonly core: Node
@@ -76,15 +74,13 @@ export class Driver implements LimiterBackend {
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
   readonly #endListeners: (() => void)[] = []
   readonly #pendingAnswers = new InFlightTable<(answer: Answer) => void>()
-  readonly #eventLoopLag = new EventLoopLag()
   readonly #flushScheduler = new FlushScheduler(
     () => this.#flushEffects(),
     () => this.#isCalm(),
   )
-  readonly #background = new BackgroundWork()
-  readonly #backOff = new LeaverBackOff(this.#background)
-  readonly #inbox = new Inbox((from, frame) => this.#deliver(from, frame), this.#background)
-  readonly #tickTimer = new TickTimer((dueMs) => this.#tick(dueMs), this.#background)
+  readonly #scheduler: Scheduler
+  readonly #tickTimer: TickTimer
+  #stopWatchingAccepts: (() => void) | undefined
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
 
@@ -100,10 +96,18 @@ export class Driver implements LimiterBackend {
     this.#log = log
     this.#transport = transport
     this.#tracing = tracing
-    const { membership, peerMetadata } = core.replica
+    const { membership, peerMetadata, load } = core.replica
+    const endTurn = () => this.#scheduler.endTurn()
+    this.#scheduler = new Scheduler(core.replica, {
+      nowMs: () => this.timeMs(),
+      deliver: (from, frame) => this.#deliver(from, frame),
+      tick: () => this.#tickTimer.run((dueMs) => this.#tick(dueMs)),
+      awaitEndOfTurn: () => void setImmediate(endTurn),
+    })
+    this.#tickTimer = new TickTimer(() => this.#scheduler.onTickDue(), load)
     this.#memberLog = new MemberLog(log, membership)
     const self = membership.self.id
-    const onBlocked = (peer: NodeId) => this.#inbox.discard(peer)
+    const onBlocked = (peer: NodeId) => this.#scheduler.discard(peer)
     this.#peerMessages =
       transport &&
       new PeerMessages({ self, peerMetadata, metrics, log, queries, transport, onBlocked })
@@ -112,6 +116,10 @@ export class Driver implements LimiterBackend {
   /** Calls the listener at each tick, before the core gets it. */
   onTick(listener: TickListener): void {
     this.#tickListeners.push(listener)
+  }
+
+  get load(): Load {
+    return this.core.replica.load
   }
 
   /** How long the next tick has been due. Negative before that. */
@@ -126,9 +134,9 @@ export class Driver implements LimiterBackend {
   /** Starts the ticks, and lets the transport look for other nodes. */
   start(): void {
     this.#phase = 'started'
-    if (this.#transport !== undefined) this.#background.start()
+    this.#stopWatchingAccepts = watchAccepts(() => this.#scheduler.onAccepted())
     this.#transport?.attach({
-      onFrame: (from, frame) => this.#onFrame(from, frame),
+      onFrame: (from, frame) => this.#scheduler.onFrame(from, frame),
       onOversizedFrame: (from) => this.#peerMessages?.onMalformedFrame(from, 'oversize'),
       onLinkUp: (peer, protocolVersion) =>
         this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
@@ -150,17 +158,9 @@ export class Driver implements LimiterBackend {
 
   /** Transfers all keys to other nodes. This node still answers checks, and forwards them. */
   leave(): void {
-    // A leaver ignores the hand-overs of others, and the sender of a waiting one may have been killed since.
-    for (const peer of this.#inbox.sendersOf('repair')) this.#inbox.flush(peer)
-    const transfer = () => {
-      this.core.leave(this.timeMs())
-      this.#flushEffects()
-    }
-    const { membership } = this.core.replica
-    // The transfers of most other leavers still wait in the inbox.
-    const countLeavers = () =>
-      new Set([...membership.leavingPeers(), ...this.#inbox.sendersOf('ownership-transfer')]).size
-    this.#backOff.after(transfer, membership.linkCount, countLeavers)
+    this.#scheduler.flushAll()
+    this.core.leave(this.timeMs())
+    this.#flushEffects()
   }
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
@@ -182,9 +182,8 @@ export class Driver implements LimiterBackend {
   /** Decides all waiting checks here and stops. */
   stop(): void {
     this.#tickTimer.stop()
-    this.#backOff.stop()
-    this.#background.stop()
-    this.#inbox.flushAll()
+    this.#stopWatchingAccepts?.()
+    this.#scheduler.flushAll()
     this.#phase = 'stopped'
     this.#decidePending()
     this.#memberLog.flush()
@@ -239,11 +238,6 @@ export class Driver implements LimiterBackend {
     } finally {
       this.#frozenMs = outerMs
     }
-  }
-
-  /** The longest delay of a tick during the last ten to twenty seconds. */
-  get lagMs(): number {
-    return this.#eventLoopLag.maxMs
   }
 
   /** How far the time of this node is behind its wall clock. */
@@ -334,13 +328,6 @@ export class Driver implements LimiterBackend {
     this.#flushEffects()
   }
 
-  /** Frames wait only in a large cluster, where many peers send them at once. */
-  #onFrame(from: NodeId, frame: Uint8Array): void {
-    const { membership } = this.core.replica
-    if (!membership.mode.isLarge || !membership.isLinked(from)) this.#inbox.deliverNow(from, frame)
-    else if (this.#inbox.add(from, frame)) membership.recordContact(from, this.timeMs())
-  }
-
   #deliver(from: NodeId, frame: Uint8Array): void {
     const message = this.#peerMessages?.decode(from, frame)
     if (message === undefined) return
@@ -353,26 +340,22 @@ export class Driver implements LimiterBackend {
   }
 
   #onLinkChange(peer: NodeId, change: LinkChange): void {
-    this.#inbox.flush(peer)
+    this.#scheduler.flush(peer)
     this.core.receive(peer, change, this.timeMs())
     this.flushSoon()
   }
 
   #tick(dueMs: number): void {
-    if (this.core.replica.needsAllMessages) this.#inbox.flushAll()
     const jumpMs = this.#clockFollower.tick()
     const nowMs = this.timeMs()
-    // A tick that has let clients go first shows no overload.
-    const { yieldedMs } = this.#background
-    const lateMs = this.#tickTimer.lateMs(dueMs + yieldedMs, nowMs - jumpMs)
-    this.#eventLoopLag.record(lateMs, nowMs)
-    this.#metrics.observeTick(lateMs / 1_000, nowMs)
-    for (const listener of this.#tickListeners) listener(nowMs, lateMs)
+    const lagMs = Math.max(0, nowMs - jumpMs - dueMs)
+    this.load.onTick(lagMs, nowMs)
+    this.#metrics.observeTick(lagMs / 1_000, nowMs)
+    for (const listener of this.#tickListeners) listener(nowMs)
     this.#memberLog.tick(nowMs)
     this.#carriedUse.tick(nowMs)
     this.core.tick(nowMs)
     this.#flushEffects()
-    this.core.replica.budget.endTick(lateMs + yieldedMs, this.timeMs())
     this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
       for (const listener of this.#endListeners.splice(0)) listener()

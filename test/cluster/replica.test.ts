@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { JOIN_TIMEOUT_MS } from '../../cluster/membership/join-barrier.ts'
 import { seededRandom } from '../../cluster/random.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
-import { BUSY_INPUTS, TickSchedule } from '../../cluster/tick-schedule.ts'
+import { BUSY_INPUTS, TickSchedule } from '../../cluster/scheduler/tick-schedule.ts'
 import {
   IDLE_TICK_MS,
   REST_AFTER_MS,

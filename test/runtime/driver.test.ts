@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { pushedCounts } from '../../cluster/anti-entropy/push.ts'
 import type { Message } from '../../cluster/message.ts'
 import { seededRandom } from '../../cluster/random.ts'
-import { BUSY_INPUTS, DECISION_INPUTS } from '../../cluster/tick-schedule.ts'
+import { BUSY_INPUTS, DECISION_INPUTS } from '../../cluster/scheduler/tick-schedule.ts'
 import { IDLE_TICK_MS, REST_AFTER_MS, REST_TICK_MS } from '../../cluster/timing.ts'
 import type { Transport, TransportListener } from '../../cluster/transport.ts'
 import { encodeMessage } from '../../cluster/wire/message-codec.ts'
@@ -135,7 +135,7 @@ function amongHundredNodes() {
     receive({ type: 'membership-sync', view: 1, members })
   }
   vi.advanceTimersByTime(100)
-  return { driver, listener, receive, peers, incarnation }
+  return { driver, receive }
 }
 
 test('a node merges the counts that wait for it before it leaves', () => {
@@ -150,40 +150,6 @@ test('a node merges the counts that wait for it before it leaves', () => {
   driver.leave()
   expect(seen).toEqual([`repair while ${state}`])
 })
-
-test.each([
-  { leavers: 0, waitedMs: 500, pauseMs: 50 },
-  { leavers: 25, waitedMs: 500, pauseMs: 50 },
-  { leavers: 40, waitedMs: 500, pauseMs: 900 },
-  { leavers: 74, waitedMs: 500, pauseMs: 1_500 },
-  { leavers: 74, waitedMs: 100, pauseMs: 400 },
-  { leavers: 74, waitedMs: 0, pauseMs: 0 },
-])(
-  'a leaver that waits $waitedMs ms for the processor beside $leavers others pauses $pauseMs ms on average',
-  ({ leavers, waitedMs, pauseMs }) => {
-    const { driver, listener, peers, incarnation } = amongHundredNodes()
-    vi.spyOn(Math, 'random').mockReturnValue(0.5)
-    vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 0, system: 0 })
-    const startMs = performance.now()
-    vi.spyOn(performance, 'now').mockReturnValueOnce(startMs - waitedMs)
-    driver.leave()
-    for (const peer of peers.slice(0, leavers)) {
-      const members = [memberRecord(peer, 'left', { incarnation })]
-      const frame = encodeMessage({
-        type: 'ownership-transfer',
-        counts: NO_COUNTS,
-        levels: [],
-        members,
-      })
-      listener?.onFrame(peer, frame)
-    }
-    const ticksMs: number[] = []
-    driver.onTick(() => ticksMs.push(performance.now() - startMs))
-    vi.advanceTimersByTime(2_000)
-    expect(ticksMs[0]).toBeGreaterThanOrEqual(pauseMs)
-    expect(ticksMs[0]).toBeLessThan(pauseMs + 50)
-  },
-)
 
 describe('a driver that stops', () => {
   test('answers every check that still waits for a peer, and every later one', async () => {

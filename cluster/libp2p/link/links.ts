@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
+import { CONGESTED_BYTES } from '../../transport.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
   SUPPORTED_PROTOCOL_VERSIONS,
@@ -8,7 +9,6 @@ import {
 import { asError, errorCodeOf, type Libp2pFault, type OnFault } from '../fault.ts'
 import type { Libp2pNode } from '../libp2p-node.ts'
 import {
-  CONGESTED_BYTES,
   GOSSIP_CHECK_INTERVAL_MS,
   GOSSIP_QUEUED_BYTES_MAX,
   GOSSIP_STREAM_MS,

@@ -3,6 +3,7 @@ import type { ClusterEvent } from '../../../cluster/event.ts'
 import type { Message } from '../../../cluster/message.ts'
 import type { OutboundMessage } from '../../../cluster/outbox.ts'
 import type { Random } from '../../../cluster/random.ts'
+import { Scheduler } from '../../../cluster/scheduler/scheduler.ts'
 import { TICK_MS } from '../../../cluster/timing.ts'
 import type { LinkChange, Transport } from '../../../cluster/transport.ts'
 import { MessageEncoder } from '../../../cluster/wire/message-encoder.ts'
@@ -17,6 +18,7 @@ import { type ByzantineBehaviour, encodeByzantine } from '../faults/byzantine.ts
 import type { FrameDecoder } from '../network/frame-decoder.ts'
 import type { ClientRequest } from '../observer.ts'
 import { withChangedRules } from '../workload/operator-changes.ts'
+import { ClientConnections } from './client-connections.ts'
 import type { Disk } from './disk.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type Processor, WORK_MS } from './processor.ts'
@@ -43,11 +45,11 @@ export interface HostObserver {
 }
 
 /**
- * Runs one process of a node in virtual time, as `src/runtime/driver.ts` does in production. It
- * ticks the node, passes input to it, and flushes its effects once per turn.
+ * Runs one process of a node in virtual time, as `src/runtime/driver.ts` does in production. In each turn, it
+ * passes all input to the node, lets the `Scheduler` end the turn, and flushes the effects.
  *
- * A host can be paused, like a process that is stopped or collects garbage, and it can be slow.
- * With a `Processor`, all its work takes time. Input that arrives meanwhile is deferred. The process handles all of it when it is free again.
+ * A host can be paused, like a process that is stopped or collects garbage, and it can be slow. With a
+ * `Processor`, all its work takes time. Input that arrives meanwhile is deferred until the next turn.
  */
 export class Host {
   readonly node: Node
@@ -66,6 +68,8 @@ export class Host {
   readonly rollouts: RolloutRunner | undefined
   readonly #encoder: MessageEncoder
   readonly #observer: HostObserver
+  readonly #scheduler: Scheduler
+  readonly #connections = new ClientConnections<ClientRequest>()
   readonly #pendingRequests = new Map<number, ClientRequest>()
   /** Peers whose link has changed while the process was busy. It does not know of this yet. */
   readonly #peersWithDeferredChange = new Set<NodeId>()
@@ -81,10 +85,15 @@ export class Host {
   inputMs = 0
   /** Undefined: work takes no time, unless the process is slow. */
   processor: Processor | undefined
+  /** Whether a check may have to wait for a connection. Later checks can then overtake it. */
+  hasClientConnections = false
   #busyUntilMs = 0
   #deferredInputs: (() => void)[] = []
-  #isTickDeferred = false
-  #tickDeferredMs = 0
+  #awaitsEndOfTurn = false
+  /** Since when a tick is due that has not run yet. */
+  #tickDueMs: number | undefined
+  /** By peer: the bytes of its frames that are deferred. */
+  readonly #unreadBytes = new Map<NodeId, number>()
   /** Decided checks whose answers a slow process has not sent yet. */
   readonly #delayedAnswers: {
     readonly check: ClientRequest
@@ -102,7 +111,9 @@ export class Host {
   }
   readonly #onFlushTimer = () => {
     this.#isFlushScheduled = false
-    if (this.isAlive && !this.isPaused) this.#flush()
+    if (!this.isAlive || this.isPaused) return
+    this.#endTurn()
+    this.#flush()
   }
 
   constructor(dependencies: {
@@ -150,6 +161,14 @@ export class Host {
         write: (changes) => this.#entryWriter.write(changes, () => undefined),
       })
     }
+    this.#scheduler = new Scheduler(this.node.replica, {
+      nowMs: () => this.nowMs + Math.floor(this.processor?.chargedDurationMs(this.#worldMs()) ?? 0),
+      deliver: (from, frame) => this.#deliver(from, frame),
+      tick: () => this.#tick(),
+      awaitEndOfTurn: () => {
+        this.#awaitsEndOfTurn = true
+      },
+    })
     this.#transport.attach({
       onFrame: (from, frame) => this.#receive(from, frame),
       onLinkUp: (peer, protocolVersion) =>
@@ -180,16 +199,24 @@ export class Host {
     return this.inputMs > 0 || this.processor !== undefined
   }
 
+  /** The bytes that this peer has sent, and the process has not read. */
+  unreadBytes(peer: NodeId): number {
+    return this.#unreadBytes.get(peer) ?? 0
+  }
+
   /** Handles a request that a client sends to this node. */
   handleRequest(check: ClientRequest): void {
-    this.#runOrDefer(() => {
-      this.processor?.charge(WORK_MS.check)
-      const outcome = this.#submit(check)
-      // Cached refusals and immediate admissions are decided by this node.
-      if (outcome.type === 'pending') this.#pendingRequests.set(outcome.id, check)
-      else if (!this.#isSlow) this.#answer(check, outcome, this.#id)
-      else this.#delayedAnswers.push({ check, outcome })
-    })
+    const isConnected = !this.hasClientConnections || this.#connections.send(check, this.#worldMs())
+    this.#runOrDefer(isConnected ? () => this.#read(check) : () => undefined)
+  }
+
+  #read(check: ClientRequest): void {
+    this.processor?.charge(WORK_MS.check)
+    const outcome = this.#submit(check)
+    // Cached refusals and immediate admissions are decided by this node.
+    if (outcome.type === 'pending') this.#pendingRequests.set(outcome.id, check)
+    else if (!this.#isSlow) this.#answer(check, outcome, this.#id)
+    else this.#delayedAnswers.push({ check, outcome })
   }
 
   #submit({
@@ -257,7 +284,10 @@ export class Host {
   }
 
   leave(): void {
-    this.#runOrDefer(() => this.node.leave(this.nowMs))
+    this.#runOrDefer(() => {
+      this.#scheduler.flushAll()
+      this.node.leave(this.nowMs)
+    })
   }
 
   /** Closes the listeners, and begins the node's `Shutdown`. */
@@ -280,15 +310,15 @@ export class Host {
   }
 
   #receive(from: NodeId, frame: Uint8Array): void {
-    if (this.isPaused) this.#runOrDefer(() => this.#handleFrame(from, frame))
-    else if (this.isAlive) {
-      this.#handleFrame(from, frame)
-      this.#scheduleFlush()
-    }
+    if (this.isPaused) this.#unreadBytes.set(from, this.unreadBytes(from) + frame.length)
+    this.#runOrDefer(() => {
+      this.processor?.charge(WORK_MS.frameReceived)
+      this.#scheduler.onFrame(from, frame)
+    })
   }
 
-  #handleFrame(from: NodeId, frame: Uint8Array): void {
-    this.processor?.charge(WORK_MS.frameReceived)
+  #deliver(from: NodeId, frame: Uint8Array): void {
+    this.processor?.charge(WORK_MS.byteReceived * frame.length)
     const decoded = this.#decoder.decodeFrame(frame, from)
     if (decoded.type !== 'message') this.#observer.onMalformedFrame(this.#id, from)
     else {
@@ -301,27 +331,48 @@ export class Host {
     if (this.isPaused) this.#peersWithDeferredChange.add(peer)
     this.#runOrDefer(() => {
       this.#peersWithDeferredChange.delete(peer)
+      this.#scheduler.flush(peer)
       this.node.receive(peer, change, this.nowMs)
     })
   }
 
-  #tick(): void {
+  #onTickTimer(): void {
     if (!this.isAlive) return
     this.#tickAtMs = Number.POSITIVE_INFINITY
+    this.#tickDueMs ??= this.#worldMs()
     if (this.isPaused) {
       this.#scheduleTick(TICK_MS)
-      if (!this.#isTickDeferred) this.#tickDeferredMs = this.#worldMs()
-      this.#isTickDeferred = true
       return
     }
+    this.#scheduler.onTickDue()
+    this.#endTurn()
+    if (this.#isSlow) this.#work(1)
+    else this.#flush()
+  }
+
+  #tick(): void {
+    const { load, budget } = this.node.replica
     this.#followWallClock()
+    load.onTick(this.#worldMs() - (this.#tickDueMs ?? this.#worldMs()), this.nowMs)
+    this.#tickDueMs = undefined
     this.node.tick(this.nowMs)
     this.#checkInvariants()
     this.rollouts?.tick()
     this.#writeSnapshot()
-    this.processor?.charge(WORK_MS.tick)
-    if (this.#isSlow) this.#work(1)
-    else this.#flush()
+    const rows = Math.min(budget.stepRows, this.node.limiter.rowCount)
+    this.processor?.charge(WORK_MS.tick + rows * WORK_MS.row)
+  }
+
+  #endTurn(): void {
+    const check = this.#connections.accept()
+    if (check !== undefined) {
+      this.processor?.charge(WORK_MS.accept)
+      this.#scheduler.onAccepted()
+      this.#read(check)
+    }
+    if (!this.#awaitsEndOfTurn) return
+    this.#awaitsEndOfTurn = false
+    this.#scheduler.endTurn()
   }
 
   #scheduleTick(afterMs: number): void {
@@ -332,7 +383,7 @@ export class Host {
     const plan = this.#tickPlans
     this.#scheduleAfter(atMs - this.#worldMs(), () => {
       // A later plan replaces this one.
-      if (plan === this.#tickPlans) this.#tick()
+      if (plan === this.#tickPlans) this.#onTickTimer()
     })
   }
 
@@ -372,8 +423,10 @@ export class Host {
 
   /** A slow process handles its input and sends the results only when its work is done. */
   #scheduleFlush(): void {
-    if (this.#isSlow) this.#work(1)
-    else if (!this.#isFlushScheduled) {
+    if (this.#isSlow) {
+      this.#endTurn()
+      this.#work(1)
+    } else if (!this.#isFlushScheduled) {
       this.#isFlushScheduled = true
       this.#scheduleAfter(0, this.#onFlushTimer)
     }
@@ -386,21 +439,19 @@ export class Host {
       return
     }
     const deferred = this.#deferredInputs.splice(0)
+    this.#unreadBytes.clear()
     const isSlow = this.#isSlow
     if (isSlow) this.#flush()
     if (!this.isAlive) return
     for (const input of deferred) input()
     // Late timers fire once. A slow process runs its missed tick; one that was stopped waits for
     // the next.
-    const ticks = isSlow && this.#isTickDeferred ? 1 : 0
-    if (ticks > 0) {
-      this.node.tick(this.nowMs)
-      this.node.replica.budget.endTick(this.#worldMs() - this.#tickDeferredMs, this.nowMs)
-    }
-    this.processor?.charge(ticks * WORK_MS.tick)
-    this.#isTickDeferred = false
+    const ticks = isSlow && this.#tickDueMs !== undefined ? 1 : 0
+    if (ticks > 0) this.#scheduler.onTickDue()
+    const hasWork = deferred.length > 0 || this.#awaitsEndOfTurn || this.#connections.hasUnaccepted
+    this.#endTurn()
     if (!isSlow) this.#flush()
-    else if (deferred.length + ticks > 0) this.#work(deferred.length + ticks)
+    else if (hasWork) this.#work(deferred.length + ticks)
   }
 
   /** Keeps the process busy with this many inputs, and with what it has sent since its last work. */
@@ -464,6 +515,7 @@ export class Host {
 
   #answer(check: ClientRequest, answer: Answer | Rejection, decider: NodeId): void {
     const { request, requestedMs, action = 'check' } = check
+    if (this.hasClientConnections) this.#connections.onAnswered(this.#worldMs())
     if (action === 'check') this.rollouts?.observe(request, answer, this.#worldMs() - requestedMs)
     this.#observer.onAnswer(check, answer, decider)
   }
@@ -475,7 +527,7 @@ export class Host {
         ? this.#encoder.encode(message, PROTOCOL_VERSION)
         : encodeByzantine(message, this.byzantineBehaviour)
     this.#observer.onSend(this.#id, outbound, frame.length)
-    this.processor?.charge(WORK_MS.frameSent)
+    this.processor?.charge(WORK_MS.frameSent + WORK_MS.byteSent * frame.length)
     if (outbound.type === 'broadcast') this.#transport.broadcast(frame)
     // The process still writes to its previous link, which is closed.
     else if (!this.#peersWithDeferredChange.has(outbound.to)) {

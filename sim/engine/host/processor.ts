@@ -11,6 +11,13 @@ export const WORK_MS = {
   check: 1.4,
   frameReceived: 0.25,
   frameSent: 0.15,
+  /** In addition, for each byte: decoding and merging counts, or collecting and encoding them. */
+  byteReceived: 0.000_3,
+  byteSent: 0.000_2,
+  /** A row of a table that a background job reads. */
+  row: 0.001_5,
+  /** A new connection of a client. */
+  accept: 0.5,
   /** Signing a broadcast, or verifying and relaying it. */
   broadcast: 2,
   /** At each end of a connection of libp2p. */
@@ -39,10 +46,15 @@ export class Machine {
     return this.#endsMs.filter((endMs) => endMs > nowMs).length >= this.#cores
   }
 
-  /** Starts work, and returns how long it takes. All running processes get equal shares. */
-  run(workMs: number, nowMs: number): number {
+  /** How long work takes that begins now. All running processes get equal shares. */
+  durationMs(workMs: number, nowMs: number): number {
     this.#endsMs = this.#endsMs.filter((endMs) => endMs > nowMs)
-    const durationMs = workMs * Math.max(1, (this.#endsMs.length + 1) / this.#cores)
+    return workMs * Math.max(1, (this.#endsMs.length + 1) / this.#cores)
+  }
+
+  /** Starts work, and returns how long it takes. */
+  run(workMs: number, nowMs: number): number {
+    const durationMs = this.durationMs(workMs, nowMs)
     this.#endsMs.push(nowMs + durationMs)
     return durationMs
   }
@@ -85,6 +97,12 @@ export class Processor {
     if (!this.#machine?.isFull(nowMs)) this.charge(WORK_MS.wakeUp)
   }
 
+  /** How long the charged work takes if it begins now. */
+  chargedDurationMs(nowMs: number): number {
+    const sharedMs = this.#machine?.durationMs(this.#chargedMs, nowMs) ?? this.#chargedMs
+    return Math.max(sharedMs, (this.#chargedMs - this.#quotaMs(nowMs)) / this.#cores)
+  }
+
   /** Whether `run` has to be called for a further part of the work. */
   get isUnfinished(): boolean {
     return this.#unfinishedMs > 0
@@ -97,12 +115,16 @@ export class Processor {
     const workMs = this.#machine === undefined ? allMs : Math.min(PART_MS, allMs)
     this.#unfinishedMs = allMs - workMs
     this.usedMs += workMs
-    const refilledMs = this.#quotaLeftMs + (nowMs - this.#refilledMs) * this.#cores
-    this.#quotaLeftMs = Math.min(refilledMs, QUOTA_PERIOD_MS * this.#cores) - workMs
+    this.#quotaLeftMs = this.#quotaMs(nowMs) - workMs
     this.#refilledMs = nowMs
     const sharedMs = this.#machine?.run(workMs, nowMs) ?? workMs
     const durationMs = Math.max(sharedMs, -this.#quotaLeftMs / this.#cores)
     this.busyUntilMs = nowMs + durationMs
     return durationMs
+  }
+
+  #quotaMs(nowMs: number): number {
+    const refilledMs = this.#quotaLeftMs + (nowMs - this.#refilledMs) * this.#cores
+    return Math.min(refilledMs, QUOTA_PERIOD_MS * this.#cores)
   }
 }

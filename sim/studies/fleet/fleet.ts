@@ -191,7 +191,9 @@ export class Fleet {
   }
 
   #useProcessor(id: NodeId, processor: Processor): void {
-    if (!this.#options.isInstant) this.world.useProcessor(id, processor)
+    if (this.#options.isInstant) return
+    this.world.useProcessor(id, processor)
+    this.world.host(id).hasClientConnections = true
   }
 
   #newProcessor(): Processor {

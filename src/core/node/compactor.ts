@@ -19,7 +19,6 @@ export const COMPACTION_AFTER_MS = 120_000
 export const URGENT_COMPACTION_AFTER_MS = 10_000
 /** A cluster writes its first summaries when it has counts of this many former nodes. */
 const COMPACTION_NODES_MIN = 32
-const COMPACTION_ROWS_PER_TICK = 1_024
 
 /** One pass through all tables of slow limits. */
 interface Pass {
@@ -142,8 +141,10 @@ export class Compactor {
   }
 
   #continue({ ranges, cursor }: Pass, nowMs: number): void {
+    const rows = this.#replica.budget.take('compaction', nowMs)
+    if (rows === 0) return
     const stores = () => this.#slowStores()
-    const next = visitKeys(stores, cursor, COMPACTION_ROWS_PER_TICK, (store, key) =>
+    const next = visitKeys(stores, cursor, rows, (store, key) =>
       compactKey(store, key, (scope) => ranges.get(scope), nowMs),
     )
     this.#pass = next && { ranges, cursor: next }

@@ -106,7 +106,7 @@ export class Status {
     const own = {
       ...this.readiness(),
       rules: { version: driver.book.version, refused: this.#rulesError },
-      lagMs: driver.lagMs,
+      lagMs: driver.load.lagMsMax,
       clockErrorMs: driver.clockErrorMs,
       joinProblems: joinProblems.current,
       overloaded: metrics.checks.recentAnswers.overloaded,

@@ -1,5 +1,5 @@
+import type { Load } from '../../../cluster/scheduler/load.ts'
 import { IDLE_TICK_MS, LARGE_REST_TICK_MS_MAX, TICK_MS } from '../../../cluster/timing.ts'
-import { BackgroundWork } from './background-work.ts'
 
 const BUSY_MS = 2
 /**
@@ -8,13 +8,12 @@ const BUSY_MS = 2
  */
 const OVERLOAD_LATE_MS = IDLE_TICK_MS
 
-/** Calls a node when its next tick is due. Times are those of the node. */
+/** The timer of a node's next tick. Times are those of the node. */
 export class TickTimer {
-  readonly #tick: (dueMs: number) => void
-  readonly #background: BackgroundWork
+  readonly #onDue: () => void
+  readonly #load: Pick<Load, 'lagMs'>
   #timer: NodeJS.Timeout | undefined
   #dueMs = Number.POSITIVE_INFINITY
-  #isLate = false
   /**
    * True if no tick is planned within `TICK_MS` (10 ms), the interval of a node with work. New work
    * must then plan an earlier tick.
@@ -28,10 +27,10 @@ export class TickTimer {
   #isRunning = false
   #askedToPostponeMs = Number.NEGATIVE_INFINITY
 
-  /** `tick` gets the time for which it was planned. */
-  constructor(tick: (dueMs: number) => void, background = new BackgroundWork()) {
-    this.#tick = tick
-    this.#background = background
+  /** `onDue` has to lead to a call of `run`. */
+  constructor(onDue: () => void, load: Pick<Load, 'lagMs'>) {
+    this.#onDue = onDue
+    this.#load = load
   }
 
   /** When the next tick is planned. */
@@ -78,35 +77,27 @@ export class TickTimer {
     this.plan(dueMs, nowMs)
   }
 
-  /** How late a tick is that was due at `dueMs`. */
-  lateMs(dueMs: number, nowMs: number): number {
-    const lateMs = Math.max(0, nowMs - dueMs)
-    this.#isLate = lateMs >= OVERLOAD_LATE_MS
-    return lateMs
+  /** Runs the tick that is due, which plans the next one. `tick` gets the time for which it was planned. */
+  run(tick: (dueMs: number) => void): void {
+    if (!this.#isRunning) return
+    const dueMs = this.#dueMs
+    this.#dueMs = Number.POSITIVE_INFINITY
+    this.isAsleep = true
+    try {
+      tick(dueMs)
+    } finally {
+      // If the tick has thrown, it has not planned the next one. The program may catch the error
+      // and continue, so the ticks must continue, too.
+      if (this.#dueMs === Number.POSITIVE_INFINITY) this.#startTimer(TICK_MS)
+    }
+  }
+
+  get #isLate(): boolean {
+    return this.#load.lagMs >= OVERLOAD_LATE_MS
   }
 
   #startTimer(ms: number): void {
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(this.#onTimer, Math.max(1, ms)).unref()
-  }
-
-  /**
-   * After a stall the timer runs before the sockets are read. `BackgroundWork` lets waiting frames come
-   * first, so that the node does not treat its own stall as silence of its peers.
-   */
-  readonly #onTimer = () => {
-    this.#background.schedule('tick', () => {
-      if (!this.#isRunning) return
-      const dueMs = this.#dueMs
-      this.#dueMs = Number.POSITIVE_INFINITY
-      this.isAsleep = true
-      try {
-        this.#tick(dueMs)
-      } finally {
-        // If the tick has thrown, it has not planned the next one. The program may catch the error
-        // and continue, so the ticks must continue, too.
-        if (this.#dueMs === Number.POSITIVE_INFINITY) this.#startTimer(TICK_MS)
-      }
-    })
+    this.#timer = setTimeout(this.#onDue, Math.max(1, ms)).unref()
   }
 }

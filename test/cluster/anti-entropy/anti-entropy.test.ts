@@ -10,9 +10,10 @@ import type { Message } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
+import { Load } from '../../../cluster/scheduler/load.ts'
+import { WorkBudget } from '../../../cluster/scheduler/work-budget.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { FRAME_DIGESTS_MAX } from '../../../cluster/wire/resource-limits.ts'
-import { WorkBudget } from '../../../cluster/work-budget.ts'
 import { NO_COUNTS } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -60,7 +61,7 @@ function replica(
     replicaSets,
     random: seededRandom(1),
     outbox,
-    budget: new WorkBudget({ rowCount: () => limiter.rowCount }),
+    budget: new WorkBudget({ load: new Load(), rowCount: () => limiter.rowCount }),
     isCongested: (peer: NodeId) => congested.has(peer),
     hasOtherRules: (peer: NodeId) => withOtherRules.has(peer),
   }

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { WorkBudget } from '../../../cluster/work-budget.ts'
+import { Load } from '../../../cluster/scheduler/load.ts'
+import { WorkBudget } from '../../../cluster/scheduler/work-budget.ts'
 import { NEAR_KEYS_MAX, NearKeys } from '../../../src/core/node/overshoot/near-keys.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../support/core/policies.ts'
@@ -70,7 +71,7 @@ test.each([
   const { cluster, limiter, keys } = start()
   for (const key of keys.slice(0, count)) cluster.check(n1, { key, cost: 20 })
   const list = new NearKeys({
-    budget: new WorkBudget({ rowCount: () => limiter.rowCount }),
+    budget: new WorkBudget({ load: new Load(), rowCount: () => limiter.rowCount }),
     limiter,
     isOwned: () => true,
     onChange: vi.fn(),

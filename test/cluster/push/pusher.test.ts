@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { Outbox } from '../../../cluster/outbox.ts'
 import { type Pass, type PushDependencies, Pusher } from '../../../cluster/push/pusher.ts'
 import type { ReplicatedState } from '../../../cluster/replicated-state.ts'
-import { WorkBudget } from '../../../cluster/work-budget.ts'
+import { Load } from '../../../cluster/scheduler/load.ts'
+import { WorkBudget } from '../../../cluster/scheduler/work-budget.ts'
 import { n2 } from '../../support/core/nodes.ts'
 
 /** Each batch reads one key. The keys 0 and 1 have a slow limit, and key 2 has a fast one. */
@@ -18,7 +19,7 @@ function twoJobs() {
   const jobs: { urgent?: Pass; other?: Pass } = {}
   const link = { isFull: false }
   const read: string[] = []
-  const budget = new WorkBudget({ rowCount: () => 3 })
+  const budget = new WorkBudget({ load: new Load(), rowCount: () => 3 })
   const dependencies = { state, budget, outbox: new Outbox(), isCongested: () => link.isFull }
   const pusher = new Pusher(dependencies as unknown as PushDependencies, [
     { plan: () => jobs.urgent },

@@ -12,10 +12,12 @@ function timer(onTick: () => void = () => undefined) {
   onTestFinished(() => void vi.useRealTimers())
   let ticks = 0
   let isTested = false
-  const timer = new TickTimer(() => {
+  const load = { lagMs: 0 }
+  const tick = () => {
     ticks += 1
     if (isTested) onTick()
-  })
+  }
+  const timer: TickTimer = new TickTimer(() => timer.run(tick), load)
   timer.start(-TICK_MS)
   vi.advanceTimersByTime(TICK_MS + 1)
   ticks = 0
@@ -24,7 +26,7 @@ function timer(onTick: () => void = () => undefined) {
     vi.advanceTimersByTime(ms)
     return ticks
   }
-  return { timer, ticksAfter }
+  return { timer, load, ticksAfter }
 }
 
 test('the earliest plan counts', () => {
@@ -56,8 +58,8 @@ test.each([
   { lateMs: IDLE_TICK_MS, isAsleep: false },
   { lateMs: IDLE_TICK_MS - 1, isAsleep: true },
 ])('a node whose tick was very late has the next one soon: $lateMs ms', ({ lateMs, isAsleep }) => {
-  const { timer: planned } = timer()
-  expect(planned.lateMs(50, 50 + lateMs)).toBe(lateMs)
+  const { timer: planned, load } = timer()
+  load.lagMs = lateMs
   planned.plan(150 + lateMs, 50 + lateMs)
   expect(planned.isAsleep).toBe(isAsleep)
 })
@@ -75,7 +77,7 @@ test('nothing is planned before the start and after the stop', () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   let ticks = 0
-  const planned = new TickTimer(() => ticks++)
+  const planned = new TickTimer(() => ticks++, { lagMs: 0 })
   planned.plan(TICK_MS, 0)
   vi.advanceTimersByTime(1_000)
   expect(ticks).toBe(0)

@@ -1,4 +1,4 @@
-import { STEP_ROWS_MAX, type WorkBudget } from '../../../../cluster/work-budget.ts'
+import { STEP_ROWS_MAX, type WorkBudget } from '../../../../cluster/scheduler/work-budget.ts'
 import type { UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'

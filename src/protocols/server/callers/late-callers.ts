@@ -1,8 +1,15 @@
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { AFTER_STALL_MS, LATE_CHECK_MS, OVERLOADED_STALL_MS } from '../resource-limits.ts'
-import { ConnectionBacklog } from './connection-backlog.ts'
 import { probe } from './probe.ts'
+
+/** How long input may have waited at this moment. */
+export interface Waits {
+  /** How long the next tick has been due. After a stall, sockets are read before that tick. */
+  overdueMs(): number
+  /** See `Load.backlogMs`. */
+  backlogMs(): number
+}
 
 /**
  * A check that may have waited long is decided only if its caller still listens. Otherwise a queue of checks
@@ -15,14 +22,13 @@ export class LateCallers {
   /** For connections that have been in a queue: until when their checks are late. */
   readonly #lateUntilMs = new WeakMap<Duplex, number>()
   readonly #pending = new WeakMap<Duplex, Promise<boolean>>()
-  #overdueMs = () => 0
+  #waits: Waits = { overdueMs: () => 0, backlogMs: () => 0 }
   #stallMsMin = LATE_CHECK_MS
   /** Until when all checks are late. 0 for a node in time, which then need not read this clock. */
   #afterStallUntilMs = 0
 
-  /** After a stall, sockets are read before the next tick. `overdueMs`: how long that tick has been due. */
-  watchTicks(overdueMs: () => number): void {
-    this.#overdueMs = overdueMs
+  watch(waits: Waits): void {
+    this.#waits = waits
   }
 
   /** Call at every tick with its lag. */
@@ -36,13 +42,7 @@ export class LateCallers {
 
   /** Notes the connections that wait long until this server accepts them. */
   addServer(server: Server): void {
-    const backlog = new ConnectionBacklog()
-    server.on('connection', (socket) => {
-      // A tick that lets new connections go first leaves that time out of its lag.
-      this.#noteLag(this.#overdueMs())
-      backlog.onAccepted()
-      this.noteWait(socket, backlog.durationMs)
-    })
+    server.on('connection', (socket) => this.noteWait(socket, this.#waits.backlogMs()))
   }
 
   /** Call it when a connection, or its request, leaves a queue. */
@@ -81,7 +81,7 @@ export class LateCallers {
   }
 
   #isAfterStall(): boolean {
-    this.#noteLag(this.#overdueMs())
+    this.#noteLag(this.#waits.overdueMs())
     if (this.#afterStallUntilMs === 0) return false
     if (performance.now() < this.#afterStallUntilMs) return true
     this.#afterStallUntilMs = 0

@@ -2,9 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ConnectionBacklog } from '../../../../src/protocols/server/callers/connection-backlog.ts'
+import { Load } from '../../../../cluster/scheduler/load.ts'
 import { LateCallers } from '../../../../src/protocols/server/callers/late-callers.ts'
 import { AFTER_STALL_MS } from '../../../../src/protocols/server/resource-limits.ts'
+import { watchAccepts } from '../../../../src/runtime/timing/accepts.ts'
 import { listenLocally } from '../../../support/http/test-servers.ts'
 
 function setClock(): { nowMs: number } {
@@ -57,21 +58,19 @@ test.each([
   const clock = setClock()
   const [callers, server] = [new LateCallers(), createServer()]
   const late: boolean[] = []
+  const load = new Load()
+  onTestFinished(watchAccepts(() => load.onAccepted(clock.nowMs)))
+  callers.watch({ overdueMs: () => 0, backlogMs: () => load.backlogMs(clock.nowMs) })
   callers.addServer(server)
   server.on('connection', (socket) => {
     late.push(callers.isLate(socket.destroy()))
-    clock.nowMs += turnMs
+    setImmediate(() => {
+      clock.nowMs += turnMs
+      load.endTurn()
+    })
   })
   // This process accepts nothing until the clients have ended.
   execFileSync(process.execPath, ['-e', CLIENTS, `${await listenLocally(server)}`])
   while (late.length < 40) await once(server, 'connection')
   expect(late.filter(Boolean).length).toBe(count)
-})
-
-test('a single connection in a long turn is no backlog', () => {
-  const clock = setClock()
-  const backlog = new ConnectionBacklog()
-  backlog.onAccepted()
-  clock.nowMs = 300
-  expect(backlog.durationMs).toBe(0)
 })

@@ -1,16 +1,16 @@
-import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
-import type { EntryReplication } from './entries/entry-replication.ts'
-import type { GossipSchedule } from './gossip/gossip-schedule.ts'
-import type { Heartbeats } from './gossip/heartbeats.ts'
-import type { HandOver } from './hand-over/hand-over.ts'
-import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
-import type { Membership } from './membership/membership.ts'
-import type { Message } from './message.ts'
-import type { Pusher } from './push/pusher.ts'
-import type { ReplicatedState } from './replicated-state.ts'
-import type { Forwarder } from './routing/forwarder.ts'
-import type { KeyQueues } from './routing/key-queues.ts'
-import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
+import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
+import type { EntryReplication } from '../entries/entry-replication.ts'
+import type { GossipSchedule } from '../gossip/gossip-schedule.ts'
+import type { Heartbeats } from '../gossip/heartbeats.ts'
+import type { HandOver } from '../hand-over/hand-over.ts'
+import type { HandOverReceiver } from '../hand-over/hand-over-receiver.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { Message } from '../message.ts'
+import type { Pusher } from '../push/pusher.ts'
+import type { ReplicatedState } from '../replicated-state.ts'
+import type { Forwarder } from '../routing/forwarder.ts'
+import type { KeyQueues } from '../routing/key-queues.ts'
+import type { OwnershipTransfer } from '../routing/ownership-transfer.ts'
 import {
   IDLE_TICK_MS,
   largeRestTickMs,
@@ -18,7 +18,7 @@ import {
   REST_TICK_MS,
   STALL_MS,
   TICK_MS,
-} from './timing.ts'
+} from '../timing.ts'
 import type { WorkBudget } from './work-budget.ts'
 
 /**
