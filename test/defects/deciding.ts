@@ -110,8 +110,8 @@ export const DECIDING: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/replica.ts',
-        find: `this.#ownershipTransfer.send(this.membership.linkedPeers(), nowMs, { finalDeltaFor })`,
-        replace: `this.#ownershipTransfer.send(this.membership.linkedPeers(), nowMs, { finalDeltaFor })
+        find: `ownershipTransfer.send(membership.linkedPeers(), nowMs, { finalDeltaFor })`,
+        replace: `ownershipTransfer.send(membership.linkedPeers(), nowMs, { finalDeltaFor })
     this.membership.setOwnState('active', nowMs)`,
       },
     ],
