@@ -1,6 +1,7 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { ENTRY_AHEAD_MS_MAX, ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import { startOfIncarnation } from '../../../crdt/node-id.ts'
+import type { Pacer } from '../../base/pacer.ts'
 import { countText } from '../../base/terminal/count-text.ts'
 import { keysIn } from '../../core/limiter/restore/key-counts.ts'
 import { LostProcesses } from '../../core/limiter/restore/lost-processes.ts'
@@ -21,7 +22,6 @@ import {
 import { isLimitOrRemoval } from './backup-writer.ts'
 import { type CountImports, Deliveries } from './count-imports.ts'
 import type { MemberSurvey, Survey } from './member-survey.ts'
-import type { Pacer } from './pacer.ts'
 import {
   addReports,
   type DroppedCounts,

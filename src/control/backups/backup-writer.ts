@@ -1,5 +1,6 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
+import type { Pacer } from '../../base/pacer.ts'
 import { currentRelease } from '../../base/release.ts'
 import { blockCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { Driver } from '../../runtime/driver.ts'
@@ -10,10 +11,7 @@ import { ClusterNotReadyError, changingError, listNames, mayPass } from './backu
 import { BackupEncoder, type BackupSummary, encodeLimits } from './backup-format.ts'
 import type { CountExports } from './count-exports.ts'
 import type { MemberSurvey, Survey } from './member-survey.ts'
-import type { Pacer } from './pacer.ts'
 
-/** Entries of one step, which takes about a millisecond. */
-const STEP_ENTRIES = 250
 /** How often the counts are read, if the members change meanwhile. Each time adds to the file. */
 const PASSES_MAX = 4
 
@@ -107,25 +105,16 @@ export class BackupWriter {
 
   async *#writeLimits(): AsyncGenerator<Buffer, void> {
     const { limits, pacer } = this.#dependencies
-    const entries = limits.store.current()[Symbol.iterator]()
-    let isDone = false
-    const readNext = () => {
-      const writes: EntryWrite[] = []
-      for (let count = 0; count < STEP_ENTRIES && !isDone; count++) {
-        const next = entries.next()
-        if (next.done) isDone = true
-        else if (isLimitOrRemoval(next.value)) writes.push(next.value)
-      }
+    const encode = (batch: readonly EntryWrite[]) => {
+      const writes = batch.filter(isLimitOrRemoval)
       for (const { value, stamp } of writes) {
         if (value !== null) this.#summary.limits += 1
         this.#summary.sinceMs = Math.min(this.#summary.sinceMs, stamp.timestamp.wallMs)
       }
       return splitIntoFrames(writes).map(encodeLimits)
     }
-    while (!isDone) {
-      for (const content of await pacer.run(readNext))
-        yield this.#encoder.record({ type: 'limits', content })
-    }
+    for await (const contents of pacer.runBatches(limits.store.current(), encode))
+      for (const content of contents) yield this.#encoder.record({ type: 'limits', content })
   }
 
   async *#writeCounts(before: Survey): AsyncGenerator<Buffer, void> {

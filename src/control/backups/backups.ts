@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import { Pacer } from '../../base/pacer.ts'
 import { RESET_RULE } from '../../core/limiter/adjustments/settlement.ts'
 import { createRuleHasher } from '../../core/limiter/key-hash.ts'
 import { blockCounterName } from '../../rules/book/counter-name.ts'
@@ -14,7 +15,6 @@ import { BackupWriter, type BackupWriterDependencies } from './backup-writer.ts'
 import { CountExports } from './count-exports.ts'
 import { CountImports } from './count-imports.ts'
 import { MemberSurvey, type SurveyRuntime } from './member-survey.ts'
-import { Pacer } from './pacer.ts'
 import type { RestoreReport } from './restore-report.ts'
 
 /** Backups and restores that one node leads at the same time. Each takes a part of its time and memory. */
@@ -38,7 +38,7 @@ export class Backups {
   constructor(dependencies: BackupsDependencies) {
     const { runtime, limits, timeline, hashSecrets } = dependencies
     this.#dependencies = dependencies
-    const pacer = new Pacer()
+    const pacer = new Pacer('steady')
     const survey = new MemberSurvey(runtime, limits)
     const cluster = Buffer.from(hashSecrets.clusterFingerprint).toString('hex')
     const shared = { driver: runtime.driver, limits, survey, pacer, cluster }

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import type { Pacer } from '../../base/pacer.ts'
 import { SlowKeyScan } from '../../core/limiter/restore/slow-keys.ts'
 import { defineQuery, type NodeReport } from '../../runtime/cluster/cluster-queries.ts'
 import {
@@ -13,7 +14,6 @@ import { ANSWER_MS } from '../state-query.ts'
 import { ClusterNotReadyError, changingError, noAnswerError } from './backup-error.ts'
 import { encodeCounts, RECORD_BYTES_MAX } from './backup-format.ts'
 import type { SurveyRuntime } from './member-survey.ts'
-import type { Pacer } from './pacer.ts'
 
 /** Rows of one step, which takes about a millisecond. Their keys are one record. */
 const STEP_ROWS = 1_024

@@ -1,6 +1,7 @@
 import { COUNT_NUMBERS_MAX, FRAME_ACTORS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { Counts, MergeResult } from '../../../crdt/counts.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import type { Pacer } from '../../base/pacer.ts'
 import { type KeyCounts, KeyCountsPacker } from '../../core/limiter/restore/key-counts.ts'
 import { mergeRestored } from '../../core/limiter/restore/merge-restored.ts'
 import { ruleOfSharedTable } from '../../core/limiter/tables/shared-table.ts'
@@ -19,7 +20,6 @@ import { ANSWER_MS } from '../state-query.ts'
 import { InvalidBackupError, noAnswerError } from './backup-error.ts'
 import { decodeCounts, encodeCounts } from './backup-format.ts'
 import type { Survey, SurveyRuntime } from './member-survey.ts'
-import type { Pacer } from './pacer.ts'
 import { DROP_REASONS, type DroppedCounts, type DropReason, sumDropped } from './restore-report.ts'
 
 /** A node merges a message in one step, which takes about a millisecond. A row always fits. */

@@ -1,7 +1,8 @@
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
+import { Pacer } from '../../base/pacer.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { acceptsGrants } from '../../rules/book/rule-counters.ts'
 import type {
@@ -34,8 +35,6 @@ import { formOf, LimitIndex } from './limit-index.ts'
 import type { ChangeErrors } from './merged-rules.ts'
 import { TaskQueue } from './task-queue.ts'
 
-/** Entries that are read in one turn of the event loop. */
-const TURN_ENTRIES = 1_000
 /**
  * Before an update of the rules, the node pauses this many times as long as the last update took.
  * So updates use less than a tenth of its time, however many changes arrive.
@@ -378,11 +377,11 @@ export class ManagedLimits implements RunTimeLimits {
   async #readEntries(book: RuleBook): Promise<void> {
     const index = new LimitIndex(book, this.store, this.ids)
     this.#nextIndex = index
-    let count = 0
+    const pacer = new Pacer('urgent')
     for (const { id } of this.store.list()) {
       const write = this.store.get(id)
       if (write !== undefined) index.set(write)
-      if (++count % TURN_ENTRIES === 0) await nextTurn()
+      if (pacer.isPauseDue) await pacer.pause()
     }
     this.#index = index
     this.#nextIndex = undefined

@@ -1,13 +1,10 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorAt, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import { Pacer } from '../../base/pacer.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
 import type { LimitSet } from '../../rules/definition.ts'
 import { sharedTableOf } from '../../rules/validation/shared-table-errors.ts'
 import { isOfOneKey, isSingleKey } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
-
-/** Overrides and entries that are read in one turn of the event loop. */
-const TURN_ENTRIES = 1_000
 
 /** The tables of one rule that are known to be in use. */
 interface UsedTables {
@@ -62,12 +59,12 @@ export class SharedTables {
 
   /** Adds the tables that keys need at present, until it finds the wanted one. */
   async #read(rule: string, used: UsedTables, wanted: string, exceptId: string): Promise<void> {
-    let count = 0
+    const pacer = new Pacer('urgent')
     for (const limits of this.#limitsOfKeys(rule, exceptId)) {
       const name = limits === undefined ? '' : sharedTableOf(limits)
       if (name !== '') used.names.add(name)
       if (name === wanted) return
-      if (++count % TURN_ENTRIES === 0) await nextTurn()
+      if (pacer.isPauseDue) await pacer.pause()
     }
     used.isComplete = true
   }

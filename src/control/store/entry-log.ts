@@ -1,6 +1,5 @@
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
@@ -14,15 +13,10 @@ import {
   UnsyncedReplacementError,
   undoAppend,
 } from '../../base/data-file.ts'
+import { Pacer } from '../../base/pacer.ts'
 import { EntryLogParser, encodeHeader, encodeRecord, type LogCondition } from './log-format.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-/**
- * A compaction encodes this many writes in about a millisecond, and then pauses for
- * `TURN_PAUSE_MS`.
- */
-const TURN_WRITES = 500
-const TURN_PAUSE_MS = 10
 const TOUCH_INTERVAL_MS = 86_400_000
 /** A log with fewer writes is not compacted for its size. */
 const COMPACTION_WRITES_MIN = 100_000
@@ -94,6 +88,7 @@ export class EntryLog {
   #copyCount = 0
   #compaction: Promise<void> | undefined
   #isClosing = false
+  readonly #compactionPacer = new Pacer('background')
   #touchTimer: NodeJS.Timeout | undefined
   #pending: Buffer[] = []
   /** Writes `#pending`, as soon as the disk is free. */
@@ -130,7 +125,7 @@ export class EntryLog {
         if (isCut) await this.#handle.truncate(this.#bytes)
       } else {
         if (condition !== undefined && !isUsable) await this.#setAside(condition)
-        await this.#rewrite(0)
+        await this.#rewrite(new Pacer('urgent'))
       }
     } catch (error) {
       await this.close()
@@ -153,6 +148,7 @@ export class EntryLog {
   async close(): Promise<void> {
     clearInterval(this.#touchTimer)
     this.#isClosing = true
+    this.#compactionPacer.hurry()
     await this.#compaction
     await this.#enqueue(async () => this.#handle?.close())
   }
@@ -278,7 +274,7 @@ export class EntryLog {
     if (this.#compaction !== undefined) return
     const { file, log } = this.#dependencies
     const wasIncomplete = this.#isIncomplete
-    this.#compaction = this.#rewrite(TURN_PAUSE_MS)
+    this.#compaction = this.#rewrite(this.#compactionPacer)
       .catch((error: unknown) => {
         this.#isIncomplete ||= wasIncomplete
         this.#compactionMs = performance.now() + COMPACTION_RETRY_MS
@@ -295,11 +291,11 @@ export class EntryLog {
   }
 
   /** Replaces the log by one that has only the writes that are needed. */
-  async #rewrite(pauseMs: number): Promise<void> {
+  async #rewrite(pacer: Pacer): Promise<void> {
     let unsynced: Error | undefined
     const write = async (copy: FileHandle, commit: () => Promise<void>) => {
       try {
-        await this.#fillCopy(copy, pauseMs)
+        await this.#fillCopy(copy, pacer)
         unsynced = await this.#enqueue(() => this.#replaceByCopy(copy, commit))
       } finally {
         this.#copy = undefined
@@ -310,7 +306,7 @@ export class EntryLog {
     if (unsynced !== undefined) throw unsynced
   }
 
-  async #fillCopy(copy: FileHandle, pauseMs: number): Promise<void> {
+  async #fillCopy(copy: FileHandle, pacer: Pacer): Promise<void> {
     const { idSecret, writes } = this.#dependencies
     await this.#enqueue(async () => {
       this.#copy = copy
@@ -319,12 +315,12 @@ export class EntryLog {
       this.#isIncomplete = false
       await this.#appendToCopy(encodeHeader(idSecret.name))
     })
-    for (const batch of batchesOf(writes(), TURN_WRITES)) {
-      const records = Buffer.concat(splitIntoFrames(batch).map(encodeRecord))
-      await this.#enqueue(() => this.#appendToCopy(records))
+    const encode = (batch: readonly EntryWrite[]) => {
       this.#copyCount += batch.length
-      if (pauseMs > 0 && !this.#isClosing) await delay(pauseMs, undefined, { ref: false })
+      return Buffer.concat(splitIntoFrames(batch).map(encodeRecord))
     }
+    for await (const records of pacer.runBatches(writes(), encode))
+      await this.#enqueue(() => this.#appendToCopy(records))
     // New writes wait for the last sync of the copy. This one leaves it little to do.
     await copy.datasync()
   }
@@ -361,15 +357,4 @@ export class EntryLog {
     await former?.close().catch(() => undefined)
     return unsynced
   }
-}
-
-function* batchesOf<Item>(items: Iterable<Item>, size: number): Generator<Item[], void> {
-  let batch: Item[] = []
-  for (const item of items) {
-    batch.push(item)
-    if (batch.length < size) continue
-    yield batch
-    batch = []
-  }
-  if (batch.length > 0) yield batch
 }

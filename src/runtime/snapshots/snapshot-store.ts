@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { setTimeout as delay, setImmediate as yieldTurn } from 'node:timers/promises'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import {
@@ -9,6 +9,7 @@ import {
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
 import { FILE_PROBLEMS } from '../../base/data-file.ts'
+import { Pacer } from '../../base/pacer.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import { selectPersistedRules } from '../../core/limiter/tables/persisted-rules.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
@@ -16,9 +17,6 @@ import type { SnapshotLoadError } from '../../telemetry/metrics/snapshot-metrics
 import type { Clock } from '../timing/clock.ts'
 import type { SnapshotFile } from './snapshot-file.ts'
 
-/** Work in one turn of the event loop, and the pause after it: a tenth of a core. */
-const TURN_WORK_MS = 1
-const TURN_PAUSE_MS = 10
 /** Maximum duration of the last snapshot. It delays the end of the process, but no checks. */
 const CLOSE_MS_MAX = 5_000
 
@@ -52,9 +50,9 @@ export class SnapshotStore {
   readonly #metrics: Metrics
   readonly #log: Logger
   readonly #options: SnapshotStoreOptions
+  readonly #pacer = new Pacer('background')
   #timer: NodeJS.Timeout | undefined
   #writing: Promise<void> | undefined
-  #isClosing = false
 
   constructor(
     { limiter, clock, metrics, log }: SnapshotStoreDependencies,
@@ -101,7 +99,7 @@ export class SnapshotStore {
   /** Writes the last snapshot, with all decisions. Takes at most `CLOSE_MS_MAX`. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
-    this.#isClosing = true
+    this.#pacer.hurry()
     const writeLast = async () => {
       await this.#writing
       await this.#write()
@@ -132,8 +130,9 @@ export class SnapshotStore {
     if (buckets.length === 0) return
     const content = { requestedBuckets: buckets, fingerprint, checksum: createHash('sha256') }
     const writer = new SnapshotWriter(this.#limiter, content, this.#nowMs())
+    const body = this.#pacer.runBatches(this.#bodyChunks(writer), Buffer.concat)
     try {
-      await file.replace(this.#bodyChunks(writer), () => writer.header())
+      await file.replace(body, () => writer.header())
     } catch (error) {
       this.#reportWriteFailure(errorMessage(error))
       return
@@ -142,29 +141,20 @@ export class SnapshotStore {
     this.#metrics.snapshots.setTimestamp(writer.asOfMs)
   }
 
-  async *#bodyChunks(writer: SnapshotWriter): AsyncGenerator<Uint8Array> {
+  *#bodyChunks(writer: SnapshotWriter): Generator<Uint8Array> {
     for (;;) {
-      const untilMs = performance.now() + TURN_WORK_MS
-      const chunks: Uint8Array[] = []
-      let chunk = writer.nextChunk(this.#nowMs())
-      while (chunk !== undefined) {
-        chunks.push(chunk)
-        chunk = performance.now() < untilMs ? writer.nextChunk(this.#nowMs()) : undefined
-      }
-      if (chunks.length === 0) return
-      yield Buffer.concat(chunks)
-      await (this.#isClosing ? yieldTurn() : delay(TURN_PAUSE_MS, undefined, { ref: false }))
+      const chunk = writer.nextChunk(this.#nowMs())
+      if (chunk === undefined) return
+      yield chunk
     }
   }
 
   async #mergeFrames(frames: readonly Uint8Array[]): Promise<number> {
     let counts = 0
-    let untilMs = performance.now() + TURN_WORK_MS
+    const pacer = new Pacer('urgent')
     for (const frame of frames) {
       counts += mergeSnapshotFrame(this.#limiter, frame, this.#nowMs())
-      if (performance.now() < untilMs) continue
-      await yieldTurn()
-      untilMs = performance.now() + TURN_WORK_MS
+      if (pacer.isPauseDue) await pacer.pause()
     }
     return counts
   }

@@ -1,13 +1,12 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { EntryWrite } from '../../../../cluster/entries/entry.ts'
+import { Pacer } from '../../../base/pacer.ts'
 import type { EditOptions } from '../limit-editor.ts'
 import { parseEntry } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
 import { type ImportProgress, newBatch } from './limit-import.ts'
 
-/** Entries that are read, and limits that are restored, in one turn of the event loop. */
-const TURN_ENTRIES = 500
-const TURN_CHANGES = 250
+/** Limits that are restored with one write, which waits for the disk and another member. */
+const GROUP_CHANGES = 250
 
 /** Why an import cannot be undone. */
 export class UndoError extends Error {
@@ -97,14 +96,14 @@ async function* writesOf({ store }: ManagedLimits, name: string): AsyncGenerator
     return current.filter(({ batch }) => batch === name)
   }
   let group: EntryWrite[] = []
-  let count = 0
+  const pacer = new Pacer('urgent')
   for (const write of store.current()) {
     if (write.batch === name) group.push(write)
-    if (group.length === TURN_CHANGES) {
+    if (group.length === GROUP_CHANGES) {
       yield unchanged(group)
       group = []
     }
-    if (++count % TURN_ENTRIES === 0) await nextTurn()
+    if (pacer.isPauseDue) await pacer.pause()
   }
   if (group.length > 0) yield unchanged(group)
 }

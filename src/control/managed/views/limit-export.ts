@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Pacer } from '../../../base/pacer.ts'
 import { printable } from '../../../base/terminal/printable.ts'
 import type { EntryWrite } from '../../store/entry-store.ts'
 import { COLUMNS, renderRow } from '../files/limit-row.ts'
@@ -8,8 +8,6 @@ import { limitViewOf } from './limit-view.ts'
 export const EXPORT_FORMATS = ['ndjson', 'csv'] as const
 export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
-/** Lines that are written in one turn of the event loop. */
-const TURN_LINES = 500
 /** Spreadsheets read UTF-8 only with this mark. */
 const BYTE_ORDER_MARK = '\ufeff'
 const CSV_LINE_END = '\r\n'
@@ -23,7 +21,7 @@ export async function* exportLimits(
   const columns = COLUMNS.filter((column) => column !== 'afterwards' || limits.hasLaterLimits)
   if (format === 'csv') yield `${BYTE_ORDER_MARK}${columns.join()}${CSV_LINE_END}`
   let text = ''
-  let lines = 0
+  const pacer = new Pacer('urgent')
   for (const write of definitionsFirst(limits)) {
     const entry = limits.presentEntry(write.value)
     if (entry === undefined) continue
@@ -32,10 +30,10 @@ export async function* exportLimits(
       format === 'csv'
         ? `${renderRow(entry, { reason, author, changed }, columns)}${CSV_LINE_END}`
         : `${printable(JSON.stringify({ ...entry, reason, author, changed }))}\n`
-    if (++lines % TURN_LINES > 0) continue
+    if (!pacer.isPauseDue) continue
     yield text
     text = ''
-    await nextTurn()
+    await pacer.pause()
   }
   if (text !== '') yield text
 }

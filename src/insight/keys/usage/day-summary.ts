@@ -1,9 +1,7 @@
-import { setImmediate } from 'node:timers/promises'
+import { Pacer } from '../../../base/pacer.ts'
 import { encodeHeader, type Header } from './usage-format.ts'
 import { encodeWindow, HOUR_MS, KEYS, type UsageWindow } from './usage-window.ts'
 
-/** Lines that are encoded in one turn of the event loop. */
-const TURN_LINES = 50
 /** The numbers of keys per rule and hour that are tried, before the earliest hours are left out. */
 const KEY_COUNTS = [KEYS, 10, 5]
 /** The same if not even the last hour fits. */
@@ -65,8 +63,9 @@ function summaryOf(
 /** The earliest hour comes first. Pauses, so that the node can answer checks. */
 async function encodeHours(windows: readonly UsageWindow[], keys: number): Promise<EncodedHour[]> {
   const texts = new Map<number, string>()
-  for (const [at, window] of windows.entries()) {
-    if ((at + 1) % TURN_LINES === 0) await setImmediate()
+  const pacer = new Pacer('urgent')
+  for (const window of windows) {
+    if (pacer.isPauseDue) await pacer.pause()
     const line = encodeWindow(withFirstKeys(window, keys))
     texts.set(window.startMs, (texts.get(window.startMs) ?? '') + line)
   }
