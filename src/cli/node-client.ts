@@ -150,6 +150,7 @@ export function unreachableError(
   return new CommandError(lines, { cause, exit: 'unreachable' })
 }
 
+/** The body of the response is the `cause` of the error. */
 export function errorFromResponse(
   address: string,
   { status, body }: NodeResponse,
@@ -160,6 +161,7 @@ export function errorFromResponse(
   const isUncertain = status >= 500 && code === 'internal'
   const lines = `${address} answered ${status}: ${errorText(body)}`.split('\n')
   return new CommandError([...lines, ...(isUncertain ? doubtLines(sent) : [])], {
+    cause: body,
     exit: 'rejected',
   })
 }

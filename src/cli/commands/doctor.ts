@@ -9,12 +9,9 @@ import { isObject } from '../../sdk/client/answer.ts'
 import {
   type AccessOptions,
   type AdminCommandOptions,
-  errorFromResponse,
-  type NodeResponse,
+  requestOrFail,
   sendRequest,
 } from '../node-client.ts'
-
-const STATUS_REQUEST = { method: 'GET', path: '/api/v1/status' } as const
 
 interface DoctorOptions extends AdminCommandOptions {
   readonly ready?: boolean
@@ -39,21 +36,21 @@ async function runChecks(
   access: AccessOptions,
   probe: typeof probeStart | undefined,
 ): Promise<{ readonly results: readonly DoctorResult[]; readonly exit: ExitCode }> {
+  const reachable = reachableResult(admin)
   try {
-    const reachable = reachableResult(admin)
     if (probe !== undefined) {
       const probed = await probe(admin, access)
       return { results: [reachable, probed], exit: probed.result === 'pass' ? 'ok' : 'unwell' }
     }
-    const response = await sendRequest(admin, STATUS_REQUEST, access)
-    const { code, detail } = isObject(response.body) ? response.body : {}
-    if (code === 'not_started')
-      return { results: [reachable, notStartedResult(`${detail}`)], exit: 'unwell' }
-    const status = statusOf(admin, response)
+    const status = await fetchNodeStatus(admin, access)
     const results = [reachable, ...runDoctorChecks(status)]
     return { results, exit: isHealthy(status) ? 'ok' : 'unwell' }
   } catch (error) {
-    if (!(error instanceof CommandError) || error.exit !== 'unreachable') throw error
+    if (!(error instanceof CommandError)) throw error
+    const { code, detail } = isObject(error.cause) ? error.cause : {}
+    if (code === 'not_started')
+      return { results: [reachable, notStartedResult(`${detail}`)], exit: 'unwell' }
+    if (error.exit !== 'unreachable') throw error
     return { results: [unreachableResult(error.message)], exit: error.exit }
   }
 }
@@ -94,12 +91,7 @@ function notStartedResult(detail: string): DoctorResult {
 }
 
 export async function fetchNodeStatus(admin: string, access: AccessOptions): Promise<NodeStatus> {
-  return statusOf(admin, await sendRequest(admin, STATUS_REQUEST, access))
-}
-
-function statusOf(admin: string, response: NodeResponse): NodeStatus {
-  const { status, body } = response
-  if (status < 200 || status >= 300) throw errorFromResponse(admin, response)
+  const body = await requestOrFail(admin, { method: 'GET', path: '/api/v1/status' }, access)
   if (typeof body === 'object' && body !== null && 'partition' in body) return body as NodeStatus
   throw new CommandError(`${admin} is not the admin address of a Weir node: check --admin`, {
     exit: 'rejected',
