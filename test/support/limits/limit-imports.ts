@@ -14,7 +14,7 @@ export function linesOf(values: readonly object[]): string[] {
 export async function resultsOf(events: AsyncIterable<object>): Promise<object[]> {
   const all: object[] = []
   for await (const event of events) all.push(event)
-  return all.filter((event) => 'errors' in event || event === all.at(-1))
+  return all.filter((event, at) => 'errors' in event || at === all.length - 1)
 }
 
 export async function lastOf(events: AsyncIterable<object>): Promise<ImportProgress> {
