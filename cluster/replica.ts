@@ -180,34 +180,33 @@ export class Replica {
   }
 
   tick(nowMs: number): void {
-    const { membership, forwarder, requestRouter, outbox, membershipSync } = this.#parts
-    const { antiEntropy, handOverReceiver, pusher, gossiper, tickSchedule } = this.#parts
-    const { state } = this.#parts
+    const parts = this.#parts
+    const { membership } = parts
     this.#recordActivity(nowMs)
-    this.budget.startTick(nowMs)
-    this.seedContact.tick()
-    this.refusals.tick(nowMs)
+    parts.budget.startTick(nowMs)
+    parts.seedContact.tick()
+    parts.refusals.tick(nowMs)
     this.#completeJoin(nowMs)
-    forwarder.isInLargeCluster = membership.mode.isLarge
-    requestRouter.tick(nowMs)
+    parts.forwarder.isInLargeCluster = membership.mode.isLarge
+    parts.requestRouter.tick(nowMs)
     for (const id of membership.tick(nowMs)) {
       this.#forget(id)
-      outbox.emit({ type: 'member_forgotten', id })
+      parts.outbox.emit({ type: 'member_forgotten', id })
     }
-    this.evidenceSources.tick(nowMs)
-    this.lostCopies.tick(nowMs)
-    membershipSync.tick(nowMs)
+    parts.evidenceSources.tick(nowMs)
+    parts.lostCopies.tick(nowMs)
+    parts.membershipSync.tick(nowMs)
     membership.updateMode(nowMs)
-    antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
-    handOverReceiver.tick()
-    pusher.tick(nowMs)
-    this.handOver.requestConfirmations(nowMs)
-    gossiper.tick(nowMs)
-    this.localModeSync.tick(nowMs)
-    this.entries.tick(nowMs)
-    const ticks = tickSchedule.endTick(nowMs)
+    parts.antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
+    parts.handOverReceiver.tick()
+    parts.pusher.tick(nowMs)
+    parts.handOver.requestConfirmations(nowMs)
+    parts.gossiper.tick(nowMs)
+    parts.localModeSync.tick(nowMs)
+    parts.entries.tick(nowMs)
+    const ticks = parts.tickSchedule.endTick(nowMs)
     const reachesAll = membership.unreachable(nowMs).size === 0
-    state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll, ticks / SWEEP_TICKS_MIN)
+    parts.state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll, ticks / SWEEP_TICKS_MIN)
   }
 
   /** When `tick` must be called next. Every check and message can change it. */
