@@ -95,6 +95,8 @@ export interface TransportListener {
   onConnectionRefused(peer: NodeId): void
   /** False while lost broadcasts do no harm. Default: true. */
   needsBroadcasts?(): boolean
+  /** See `Load.isLate`. Handshakes that no check needs then wait longer. Default: false. */
+  isLate?(): boolean
   /**
    * Whether a linked peer has stopped sending. Undefined if its link shows that, because it carries
    * heartbeats all the time.

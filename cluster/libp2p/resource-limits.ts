@@ -34,12 +34,10 @@ export const HANDSHAKE_TURN_MS = 1_000
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 /** A node that needs no broadcasts wakes up this often for gossipsub, and to see whether it needs them. */
 export const OVERLAY_REST_MS = 5_000
-/** A busy node of a small cluster opens them when its links have not changed for one to five times this. */
+/** A late node of a small cluster opens them when its links have not changed for one to five times this. */
 export const OVERLAY_QUIET_MS = 30_000
-/** That time for a node that is not busy. Longer: broadcasts of a new node get around a broken link later. */
+/** That time for a node that is not late. Longer: broadcasts of a new node get around a broken link later. */
 export const SMALL_OVERLAY_QUIET_MS = 5_000
-/** The utilisation of its event loop above which a node is busy. */
-export const OVERLAY_UTILISATION_MAX = 0.2
 /** A direct link answers frames with a keepalive after this many intervals, if it has sent nothing else. */
 export const KEEPALIVE_ANSWER_INTERVALS = 3
 /** A link on which nothing was sent in such an interval gets a keepalive. */
@@ -71,12 +69,10 @@ export const REFUSED_LINK_MS = 20_000
 export const REFUSED_AGAIN_MS = 2_000
 export const RATIONED_TARGETS_MIN = 5
 /**
- * A node that has lost `RATIONED_TARGETS_MIN` links pauses after each handshake, this many times as long as
- * the process was busy during it. So links open quickly on an idle machine, and slowly on a full one.
+ * A late node that has lost `RATIONED_TARGETS_MIN` links pauses this long after each handshake. Longer: a split
+ * between pods with a low limit of processor time lasts for minutes after its end.
  */
-export const RELINK_PAUSE_FACTOR = 20
-/** Longer: a split between pods with a low limit of processor time lasts for minutes after its end. */
-export const RELINK_PAUSE_MS_MAX = 2_000
+export const RELINK_PAUSE_MS = 1_000
 /**
  * Each delay is randomly longer or shorter by up to this share, so that peers do not dial at the
  * same time.

@@ -240,9 +240,11 @@ class Libp2pAdapter implements Libp2pTransport {
     )
     dependencies.gossipOnLinks.send = (peer, frame) => this.#links.sendGossip(peer, frame)
     silentPeers.judge = (peer) => this.#listener?.isSilent?.(peer)
+    const isLate = () => this.#listener?.isLate?.() ?? false
     this.#directLinks = new DirectLinks(
       {
         self,
+        isLate,
         links: this.#links,
         sharedPort,
         keys,
@@ -257,6 +259,7 @@ class Libp2pAdapter implements Libp2pTransport {
       self,
       fanout: options.fanout,
       isNeeded,
+      isLate,
       linkedPeers: () => this.#links.peers().filter((peer) => this.#knownPeers.addressesOf(peer)),
       connectedPeers: () => this.#links.connectedPeers(),
       connect: (peer) => {

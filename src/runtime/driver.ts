@@ -146,6 +146,7 @@ export class Driver implements LimiterBackend {
         this.core.replica.evidenceSources.onListing(listing, this.timeMs()),
       onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
       needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
+      isLate: () => this.load.isLate(this.timeMs()),
       isSilent: (peer) => {
         const { membership } = this.core.replica
         return membership.mode.isLarge

@@ -1,11 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import {
-  HANDSHAKE_TURN_MS,
-  HANDSHAKES_MAX,
-  RELINK_PAUSE_FACTOR,
-  RELINK_PAUSE_MS_MAX,
-  UNCONNECTED_TURN_MS,
-} from '../resource-limits.ts'
+import { HANDSHAKE_TURN_MS, UNCONNECTED_TURN_MS } from '../resource-limits.ts'
 
 /** The right to make one handshake. */
 export interface DialTurn {
@@ -13,14 +7,6 @@ export interface DialTurn {
   onConnected(): void
   end(): void
 }
-
-const PACES = {
-  /** A new node is not ready before it has its links. */
-  direct: { handshakesMax: HANDSHAKES_MAX, pauseFactor: 0 },
-  /** After a split, all nodes lack links at once, and have checks to answer. */
-  relink: { handshakesMax: 1, pauseFactor: RELINK_PAUSE_FACTOR },
-} as const
-export type DialPace = keyof typeof PACES
 
 /**
  * Limits the handshakes that a node makes at a time. If it began all at once, each would wait for the
@@ -30,26 +16,25 @@ export type DialPace = keyof typeof PACES
  */
 export class DialQueue {
   readonly #waiting: (() => void)[] = []
-  readonly #pace: (typeof PACES)[DialPace]
-  readonly #busyMs: () => number
+  readonly #handshakesMax: number
+  readonly #pauseMs: () => number
   #running = 0
 
-  /** `busyMs`: how long this process has not been idle. */
-  constructor(pace: DialPace = 'direct', busyMs = () => performance.eventLoopUtilization().active) {
-    this.#pace = PACES[pace]
-    this.#busyMs = busyMs
+  /** `pauseMs`: how long the next handshake waits for one that has just ended. */
+  constructor(handshakesMax: number, pauseMs = () => 0) {
+    this.#handshakesMax = handshakesMax
+    this.#pauseMs = pauseMs
   }
 
   async takeTurn(): Promise<DialTurn> {
-    if (this.#running < this.#pace.handshakesMax) this.#running += 1
+    if (this.#running < this.#handshakesMax) this.#running += 1
     else await new Promise<void>((resume) => this.#waiting.push(resume))
     await nextTurn()
     let isEnded = false
     let isConnected = false
-    const startMs = this.#busyMs()
     const end = () => {
       clearTimeout(timer)
-      if (!isEnded) this.#pause(isConnected ? this.#busyMs() - startMs : 0)
+      if (!isEnded) this.#pause(isConnected ? this.#pauseMs() : 0)
       isEnded = true
     }
     // After a stall the timer runs before the sockets are read, so the result comes first.
@@ -62,8 +47,7 @@ export class DialQueue {
     return { onConnected, end }
   }
 
-  #pause(busyMs: number): void {
-    const pauseMs = Math.min(RELINK_PAUSE_MS_MAX, this.#pace.pauseFactor * busyMs)
+  #pause(pauseMs: number): void {
     if (pauseMs > 0) setTimeout(() => this.#passOn(), pauseMs).unref()
     else this.#passOn()
   }

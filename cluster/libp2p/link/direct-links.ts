@@ -4,9 +4,9 @@ import type { TLSSocket } from 'node:tls'
 import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
 import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import type { PeerAddress } from '../discovery/peer-address.ts'
-import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
+import { DIRECT_HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX, RELINK_PAUSE_MS } from '../resource-limits.ts'
 import type { AcceptedKeys } from '../security/accepted-keys.ts'
-import { type DialPace, DialQueue, type DialTurn } from './dial-queue.ts'
+import { DialQueue, type DialTurn } from './dial-queue.ts'
 import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
 import type { Links } from './links.ts'
 import type { SharedPort } from './shared-port.ts'
@@ -16,11 +16,13 @@ export interface DirectLinksDependencies {
   readonly links: Links
   readonly sharedPort: SharedPort
   readonly keys: AcceptedKeys
+  readonly isLate: () => boolean
   readonly isAllowed: (peer: NodeId) => boolean
   /** Called for each peer that has connected to this node, before `isAllowed`. */
   readonly onAccepted: (peer: NodeId) => void
 }
 
+type DialPace = 'direct' | 'relink'
 type DirectLinksOptions = Omit<DirectHandshakeOptions, 'secret'>
 
 /** The acceptor's last word in a handshake. */
@@ -47,7 +49,12 @@ export class DirectLinks {
   readonly #greeted = new Set<NodeId>()
   /** Accepted sockets, with or without a link. */
   readonly #accepted = new Set<Socket>()
-  readonly #queues = { direct: new DialQueue('direct'), relink: new DialQueue('relink') }
+  readonly #queues = {
+    /** A new node is not ready before it has its links. */
+    direct: new DialQueue(HANDSHAKES_MAX),
+    /** After a split, all nodes lack links at once, and have checks to answer. */
+    relink: new DialQueue(1, () => (this.#dependencies.isLate() ? RELINK_PAUSE_MS : 0)),
+  }
 
   constructor(dependencies: DirectLinksDependencies, options: DirectLinksOptions) {
     this.#dependencies = dependencies

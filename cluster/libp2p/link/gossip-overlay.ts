@@ -4,7 +4,6 @@ import {
   OVERLAY_DIAL_INTERVAL_MS,
   OVERLAY_QUIET_MS,
   OVERLAY_REST_MS,
-  OVERLAY_UTILISATION_MAX,
   SMALL_OVERLAY_QUIET_MS,
 } from '../resource-limits.ts'
 
@@ -13,6 +12,7 @@ export interface GossipOverlayDependencies {
   readonly fanout: number
   /** See `TransportListener.needsBroadcasts`. */
   isNeeded(): boolean
+  isLate(): boolean
   linkedPeers(): NodeId[]
   /** The peers with a connection of libp2p. */
   connectedPeers(): ReadonlySet<NodeId>
@@ -30,7 +30,6 @@ export class GossipOverlay {
   readonly #dependencies: GossipOverlayDependencies
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
-  #utilisation = performance.eventLoopUtilization()
   #linkChangedMs = Number.NEGATIVE_INFINITY
   /** Differs between the nodes: the first connection of a process takes long, so not all open it at once. */
   readonly #quietMs = OVERLAY_QUIET_MS * (1 + 4 * Math.random())
@@ -60,11 +59,9 @@ export class GossipOverlay {
   }
 
   #mayConnect(): boolean {
-    const { isNeeded, linkedPeers } = this.#dependencies
+    const { isNeeded, isLate, linkedPeers } = this.#dependencies
     const quietMs = performance.now() - this.#linkChangedMs
-    const { utilization } = performance.eventLoopUtilization(this.#utilisation)
-    this.#utilisation = performance.eventLoopUtilization()
-    const isCalm = quietMs >= SMALL_OVERLAY_QUIET_MS && utilization < OVERLAY_UTILISATION_MAX
+    const isCalm = quietMs >= SMALL_OVERLAY_QUIET_MS && !isLate()
     return isNeeded() && (isCalm || quietMs >= this.#quietMs || !isFullMesh(linkedPeers().length))
   }
 

@@ -16,7 +16,10 @@ async function pass(ms: number): Promise<void> {
 }
 
 /** Asks for twenty turns, and returns those that have begun. */
-async function dialMany(connects: boolean, queue = new DialQueue()): Promise<DialTurn[]> {
+async function dialMany(
+  connects: boolean,
+  queue = new DialQueue(HANDSHAKES_MAX),
+): Promise<DialTurn[]> {
   const begun: DialTurn[] = []
   for (let dial = 0; dial < 20; dial++) {
     void queue.takeTurn().then((turn) => {
@@ -49,24 +52,17 @@ test.each([
   expect(begun).toHaveLength(2 * HANDSHAKES_MAX)
 })
 
-test.each([
-  { handshakeMs: 5, pauseMs: 100 },
-  { handshakeMs: 400, pauseMs: 2_000 },
-])('after a relink of $handshakeMs ms, the next one waits $pauseMs ms', async (row) => {
-  let busyMs = 0
-  const begun = await dialMany(true, new DialQueue('relink', () => busyMs))
-  busyMs += row.handshakeMs
+test('after a handshake, the next one waits for the pause', async () => {
+  const begun = await dialMany(true, new DialQueue(1, () => 100))
   begun[0]?.end()
-  await pass(row.pauseMs - 1)
+  await pass(99)
   expect(begun).toHaveLength(1)
   await pass(1)
   expect(begun).toHaveLength(2)
 })
 
-test('a relink that finds no host causes no pause', async () => {
-  let busyMs = 0
-  const begun = await dialMany(false, new DialQueue('relink', () => busyMs))
-  busyMs += 400
+test('a dial that finds no host causes no pause', async () => {
+  const begun = await dialMany(false, new DialQueue(1, () => 100))
   begun[0]?.end()
   await pass(0)
   expect(begun).toHaveLength(2)

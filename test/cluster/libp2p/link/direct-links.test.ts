@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import { parsePeerAddress } from '../../../../cluster/libp2p/discovery/peer-address.ts'
 import { DirectHandshake, readBytes } from '../../../../cluster/libp2p/link/direct-handshake.ts'
 import {
   RATIONED_TARGETS_MIN,
-  RELINK_PAUSE_MS_MAX,
+  RELINK_PAUSE_MS,
 } from '../../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
@@ -65,37 +65,33 @@ test('two nodes that dial each other keep one link, which also carries their fir
   )
 })
 
-/** Returns how long a busy node needs until it has two of them again. */
+/** Returns how long a late node needs until it has three of them again. */
 async function loseLinks(count: number): Promise<number> {
   const node = await start('node')
   // A dial for gossipsub that is under way would bring its link back without a pause.
-  Object.assign(node.heard, { needsBroadcasts: () => false })
+  Object.assign(node.heard, { needsBroadcasts: () => false, isLate: () => true })
   const peers: Node[] = []
   while (peers.length < count + 1) peers.push(await start(`peer ${peers.length}`))
   const linkUps = () => node.heard.linkEvents.filter((event) => event.startsWith('linked')).length
   for (const peer of peers) dial(node, peer)
   await until('all are linked', () => linkUps() === peers.length, 10_000)
 
-  let readings = 0
-  const busy = vi.spyOn(performance, 'eventLoopUtilization')
-  busy.mockImplementation(() => ({ active: 1_000 * readings++, idle: 0, utilization: 1 }))
-  onTestFinished(() => busy.mockRestore())
   const lostMs = performance.now()
   for (const { transport } of peers.slice(1)) {
     transport.disconnect(node.transport.self, 'split')
     node.transport.disconnect(transport.self, 'split')
   }
-  await until('two are linked again', () => linkUps() >= peers.length + 2, 10_000)
+  await until('three are linked again', () => linkUps() >= peers.length + 3, 10_000)
   return performance.now() - lostMs
 }
 
 // After a split, a node learns within moments of all links that only its peers have closed.
-test('a busy node that loses many links at once opens them again with pauses', async () => {
-  expect(await loseLinks(RATIONED_TARGETS_MIN + 2)).toBeGreaterThan(RELINK_PAUSE_MS_MAX)
+test('a late node that loses many links at once opens them again with pauses', async () => {
+  expect(await loseLinks(RATIONED_TARGETS_MIN + 2)).toBeGreaterThan(2 * RELINK_PAUSE_MS)
 }, 30_000)
 
-test('a busy node that loses a few links opens them again without pauses', async () => {
-  expect(await loseLinks(RATIONED_TARGETS_MIN - 1)).toBeLessThan(RELINK_PAUSE_MS_MAX)
+test('a late node that loses a few links opens them again without pauses', async () => {
+  expect(await loseLinks(RATIONED_TARGETS_MIN - 1)).toBeLessThan(2 * RELINK_PAUSE_MS)
 }, 30_000)
 
 test('a node links a peer that has the secret and signs this session', async () => {

@@ -33,6 +33,7 @@ test('a node opens connections only while it needs broadcasts', async () => {
     self: 'c' as NodeId,
     fanout: 3,
     isNeeded: () => isNeeded,
+    isLate: () => false,
     linkedPeers: () => [...'abdefghi'] as NodeId[],
     connectedPeers: () => new Set(),
     connect,
@@ -44,3 +45,26 @@ test('a node opens connections only while it needs broadcasts', async () => {
   await vi.advanceTimersByTimeAsync(7_500)
   expect(connect).toHaveBeenCalledWith('d')
 })
+
+test.each([
+  [false, 1],
+  [true, 0],
+])(
+  'a node of a small cluster (late: %s) opens %i connections within 10 s',
+  async (isLate, count) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const connected = new Set<NodeId>()
+    new GossipOverlay({
+      self: 'c' as NodeId,
+      fanout: 3,
+      isNeeded: () => true,
+      isLate: () => isLate,
+      linkedPeers: () => ['a' as NodeId],
+      connectedPeers: () => connected,
+      connect: async (peer) => connected.add(peer),
+    }).onLinkChange()
+    await vi.advanceTimersByTimeAsync(10_000)
+    expect(connected.size).toBe(count)
+  },
+)
