@@ -53,7 +53,7 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'gossipIntervalMs' | 'mode' | 'joiningPeers' | 'placement' | 'record' | 'ringChangedMs' | 'self'
+    'gossipIntervalMs' | 'mode' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -323,13 +323,7 @@ export class AntiEntropy {
       if (this.#digestScan.hasRequestOf(peer)) this.#outbox.send(peer, pushedCounts(NO_COUNTS))
   }
 
-  /** Such a member sends all its counts anyway, and needs none. */
-  #handsOver(id: NodeId): boolean {
-    return this.#membership.record(id)?.state === 'left' && this.#membership.mode.isPartial
-  }
-
   #skipsRound(nowMs: number): boolean {
-    if (this.#handsOver(this.#membership.self.id)) return true
     const sinceMs = nowMs - CALM_ANTI_ENTROPY_INTERVAL_MS
     const { ringChangedMs } = this.#membership
     // Until all hand-overs have ended, a round would only repeat what they send.
@@ -364,7 +358,7 @@ export class AntiEntropy {
   }
 
   #compareNext(nowMs: number): void {
-    const { self, mode, ringChangedMs, gossipIntervalMs } = this.#membership
+    const { mode, ringChangedMs, gossipIntervalMs } = this.#membership
     // While members return after a split, each comparison would have to be repeated.
     const dueMs = Math.max(this.#nextComparisonsMs, ringChangedMs + gossipIntervalMs)
     // After partial replication, all peers would send the same missing keys at once.
@@ -373,9 +367,6 @@ export class AntiEntropy {
       this.#membership.mode.wasPartialSince(nowMs - COPIES_REPAIR_MS)
     if ((mode.isLarge || isFilling) && nowMs < dueMs) return
     this.#nextComparisonsMs = nowMs + COMPARISON_INTERVAL_MS
-    this.#peersToCompare = this.#peersToCompare.filter(
-      (peer) => !this.#handsOver(self.id) && !this.#handsOver(peer),
-    )
     const count = mode.isLarge ? COMPARISONS_PER_INTERVAL : this.#peersToCompare.length
     for (const peer of this.#peersToCompare.splice(0, isFilling || this.#isLate(nowMs) ? 1 : count))
       this.startSync(peer, nowMs)

@@ -11,8 +11,6 @@ import type { Refusals } from './refusals.ts'
  * peers are up to date sooner, but receive more frames.
  */
 export const MEMBERSHIP_SYNCS_PER_INTERVAL = 2
-/** Busy nodes handle the same leaves up to this much later than others. */
-const LEAVES_SPREAD_MS = 3_000
 /** While dead members may be alive, a node asks one peer this often for evidence of their end. */
 export const ABSENCE_INTERVAL_MS = 1_000
 
@@ -138,21 +136,11 @@ export class MembershipSync {
   /** The peer acts on another view. */
   onViewMismatch(peer: NodeId, nowMs: number): void {
     const { mode, ringChangedMs } = this.#membership
-    if (mode.isLarge && this.#awaitsLeavers(nowMs)) return
     if (mode.isLarge && nowMs >= this.#budget.untilMs)
       this.#budget = { untilMs: nowMs + this.#intervalMs, syncs: MEMBERSHIP_SYNCS_PER_INTERVAL }
     if (mode.isLarge && (this.#budget.syncs <= 0 || nowMs - ringChangedMs < this.#intervalMs))
       return
     if (this.#sendAllMembers(peer, nowMs)) this.#budget.syncs -= 1
-  }
-
-  /** Views differ while nodes leave, and no list helps: a linked peer announces its leave itself. */
-  #awaitsLeavers(nowMs: number): boolean {
-    const membership = this.#membership
-    if (membership.self.state === 'left') return true
-    return (
-      nowMs - membership.ringChangedMs < LEAVES_SPREAD_MS && membership.leavingPeers().length > 0
-    )
   }
 
   /** A member is alive that this node considers dead. It gets its record, so that it refutes it. */
