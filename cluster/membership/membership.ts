@@ -327,7 +327,9 @@ export class Membership {
     const member = this.#members.get(id) ?? this.#addEarlierAbsence(record, absence, nowMs)
     // The refutations may differ, because a large cluster does not broadcast them.
     if (member?.record.incarnation !== record.incarnation) return
-    if (this.hasMissedHeartbeat(id, nowMs)) {
+    // A new node may have learned of the death before any contact.
+    const isUnheard = this.failureDetector.lastContactMs(id) === undefined
+    if (isUnheard || this.hasMissedHeartbeat(id, nowMs)) {
       for (const kind of evidence) this.addEvidence(id, kind, nowMs)
       for (const kind of doubtedEvidence) this.addEvidence(id, kind, nowMs, true)
     }

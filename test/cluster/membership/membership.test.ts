@@ -402,3 +402,14 @@ test('a joiner keeps the votes as they are when it links to a member that a peer
   expect(table.mode.isLarge).toBe(true)
   expect(table.absence('n3' as NodeId, NOW_MS)?.vote.part).toBeCloseTo(1 / 12, 6)
 })
+
+test('a joiner takes the evidence of a death although it has never heard the member', () => {
+  const table = new Membership(memberRecord('n1', 'joining'), GOSSIP_MS, NOW_MS)
+  const dead = memberRecord('n2', 'dead')
+  table.merge(memberRecord('n2', 'suspect'), NOW_MS)
+  table.merge(dead, NOW_MS)
+  const vote = { part: 0, isOutvoted: false }
+  const absence = { id: n2, forMs: 10_000, deadForMs: 6_000, evidence: ['closed'] as const, vote }
+  table.mergeAbsence(dead, absence, NOW_MS + 6_000)
+  expect(eventsOf(table, 'member_ended')).toMatchObject([{ id: n2, evidence: 'closed' }])
+})
