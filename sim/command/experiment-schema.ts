@@ -33,6 +33,7 @@ const node = Type.String({ title: 'the name of a node, such as n1' })
 const flag = Type.Boolean({ title: 'true or false' })
 const positive = Type.Integer({ title: 'a whole number from 1', minimum: 1 })
 const share = Type.Number({ title: 'a share from 0 to 1', minimum: 0, maximum: 1 })
+const cores = Type.Number({ title: 'a number of cores above 0', exclusiveMinimum: 0 })
 const signedMs = Type.Number({ title: 'a number of milliseconds' })
 const ms = Type.Number({ title: 'a number of milliseconds from 0', minimum: 0 })
 const intervalMs = Type.Number({ title: 'a number of milliseconds above 0', exclusiveMinimum: 0 })
@@ -146,9 +147,9 @@ const fault = variants(
     kill: { node },
     'power-off': { node },
     start: { node, rules: Optional(rules) },
-    leave: { node, drainMs: ms },
+    leave: { node, drainMs: ms, gracePeriodMs: Optional(ms) },
     pause: { node, forMs: ms, suspendsMachine: Optional(flag) },
-    slow: { node, inputMs: ms, forMs: ms },
+    slow: { node, inputMs: ms, cores: Optional(cores), forMs: ms },
     clog: { from: node, to: node, forMs: ms },
     split: { sides: list('a list of lists of nodes', list('a list of nodes', node)) },
     'cut-one-way': { from: node, to: node },

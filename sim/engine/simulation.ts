@@ -202,8 +202,8 @@ export class Simulation implements HostObserver, FaultTarget {
     return id
   }
 
-  /** From now on, the work of the node's present process takes time. */
-  useProcessor(id: NodeId, processor: Processor): void {
+  /** From now on, the work of the node's present process takes time, or no longer does. */
+  useProcessor(id: NodeId, processor: Processor | undefined): void {
     this.host(id).processor = processor
     const endpoint = this.network.host(id)
     if (endpoint !== undefined) endpoint.processor = processor
@@ -488,6 +488,7 @@ export class Simulation implements HostObserver, FaultTarget {
     for (const id of this.nodeIds) {
       const host = this.host(id)
       host.byzantineBehaviour = undefined
+      this.useProcessor(id, undefined)
       host.resume()
       if (!host.isAlive && !this.#departedNodes.has(id)) this.restart(id)
     }

@@ -28,6 +28,7 @@ import { drawQuotaExperiment } from './draw-quotas.ts'
 import { drawRegionExperiment } from './draw-regions.ts'
 import { drawRules } from './draw-rules.ts'
 import { drawSaturatedExperiment, SATURATED_MS_MIN } from './draw-saturated.ts'
+import { withScarcity } from './draw-scarcity.ts'
 import { drawWorkload } from './draw-workload.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -92,6 +93,12 @@ export function safetyMsIn(runMs: number): number {
  * seeds and options give equal experiments.
  */
 export function drawExperiment(seed: number, options: DrawOptions = {}): Experiment {
+  const experiment = drawUnhurried(seed, options)
+  return seed <= RECORDED_SEEDS ? experiment : withScarcity(experiment)
+}
+
+/** An experiment without CPU limits and grace periods. */
+function drawUnhurried(seed: number, options: DrawOptions): Experiment {
   const { nodes = DEFAULT_NODES, safetyMs = DEFAULT_SAFETY_MS } = options
   if (options.regions) return drawRegionExperiment(seed, nodes, safetyMs)
   const isRecorded = seed <= RECORDED_SEEDS

@@ -87,7 +87,7 @@ function isStalled(timeline: FaultTimeline, id: NodeId, nowMs: number): boolean 
 function isUnreachable({ world, timeline }: OracleContext, id: NodeId): boolean {
   const host = world.host(id)
   if (!host.isAlive) return true
-  if (host.isPaused && host.inputMs === 0) return true
+  if (host.isPaused && host.inputMs === 0 && host.processor === undefined) return true
   return (
     world.liveNodes.every((other) => other === id || timeline.isCut(id, other)) &&
     world.liveNodes.length > 1

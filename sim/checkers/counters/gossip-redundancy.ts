@@ -38,7 +38,7 @@ export const gossipRedundancy: Oracle = {
     return {
       onSend(from, { type, message }) {
         if (message.type !== 'gossip') return
-        const { nowMs, byzantineBehaviour, inputMs, node } = world.host(from)
+        const { nowMs, byzantineBehaviour, inputMs, processor, node } = world.host(from)
         // Where every node holds every key, direct gossip is sent in addition to broadcasts.
         if (type !== 'broadcast' && !node.replica.membership.mode.isPartial) return
         const process = `${from} ${world.startCount(from)}`
@@ -49,7 +49,8 @@ export const gossipRedundancy: Oracle = {
         if (type !== 'broadcast') return
         const [sinceMs] = previous
         if (sinceMs === undefined || previous.length < 2) return
-        if (!judges(inputMs === 0 && byzantineBehaviour === undefined)) return
+        const isFast = inputMs === 0 && processor === undefined
+        if (!judges(isFast && byzantineBehaviour === undefined)) return
         const judgedFromMs = timeline.stalledUntilMs(from) + SEND_DELAY_MS_MAX
         const duty = { from, sinceMs, judgedFromMs }
         for (const what of missingCounts(context, duty, message)) report(what)

@@ -19,7 +19,13 @@ export type FaultAction =
    */
   | { readonly type: 'start'; readonly node: NodeId; readonly rules?: readonly Rule[] }
   /** The process shuts down in order: it transfers ownership, takes checks for `drainMs`, and runs its `Shutdown`. */
-  | { readonly type: 'leave'; readonly node: NodeId; readonly drainMs: number }
+  | {
+      readonly type: 'leave'
+      readonly node: NodeId
+      readonly drainMs: number
+      /** The process is killed if it still runs after this time. Default: never. */
+      readonly gracePeriodMs?: number
+    }
   /**
    * The process stops and continues later, as after SIGSTOP or during a long garbage collection. If
    * the whole machine is suspended, its monotonic clock stops as well.
@@ -35,6 +41,8 @@ export type FaultAction =
       readonly type: 'slow'
       readonly node: NodeId
       readonly inputMs: number
+      /** Meanwhile it also has a `Processor` with this CPU limit. */
+      readonly cores?: number
       readonly forMs: number
     }
   /** Packets from one node to another are delayed for `forMs`. Then they arrive all at once. */

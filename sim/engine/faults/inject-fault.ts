@@ -3,6 +3,7 @@ import type { CheckRequest } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { Disk } from '../host/disk.ts'
 import type { Host } from '../host/host.ts'
+import { Processor } from '../host/processor.ts'
 import type { Network } from '../network/network.ts'
 import type { Observer } from '../observer.ts'
 import type { Fault, TargetedCrash } from './fault.ts'
@@ -22,6 +23,7 @@ export interface FaultTarget {
   restart(id: NodeId, rules?: readonly Rule[]): void
   /** Shuts the node down in order, after `drainMs`. */
   leave(id: NodeId, drainMs: number): void
+  useProcessor(id: NodeId, processor: Processor | undefined): void
   /** Gives the node its rules again. */
   reload(id: NodeId): void
   stepClock(id: NodeId, byMs: number): void
@@ -45,17 +47,15 @@ export function injectFault(world: FaultTarget, fault: Fault): void {
       break
     case 'leave':
       world.leave(fault.node, fault.drainMs)
+      if (fault.gracePeriodMs !== undefined) killAfter(world, fault.node, fault.gracePeriodMs)
       break
     case 'pause':
       world.host(fault.node).pause(fault.forMs)
       if (fault.suspendsMachine === true) world.stopClock(fault.node, fault.forMs)
       break
-    case 'slow': {
-      const host = world.host(fault.node)
-      host.inputMs = fault.inputMs
-      world.scheduleAt(world.nowMs + fault.forMs, () => host.resume())
+    case 'slow':
+      slowDown(world, fault)
       break
-    }
     case 'clog':
       network.clog(fault.from, fault.to, fault.forMs)
       break
@@ -92,6 +92,27 @@ export function injectFault(world: FaultTarget, fault: Fault): void {
     default:
       fault satisfies never
   }
+}
+
+/** Kills the present process of the node, and not a later one. */
+function killAfter(world: FaultTarget, node: NodeId, afterMs: number): void {
+  const host = world.host(node)
+  world.scheduleAt(world.nowMs + afterMs, () => {
+    if (host.isAlive) world.kill(node)
+  })
+}
+
+function slowDown(
+  world: FaultTarget,
+  { node, inputMs, cores, forMs }: Extract<Fault, { readonly type: 'slow' }>,
+): void {
+  const host = world.host(node)
+  host.inputMs = inputMs
+  if (cores !== undefined) world.useProcessor(node, new Processor({ cores }))
+  world.scheduleAt(world.nowMs + forMs, () => {
+    if (host.isAlive) world.useProcessor(node, undefined)
+    host.resume()
+  })
 }
 
 function cutBetweenSides(network: Network, sides: readonly (readonly NodeId[])[]): void {

@@ -144,6 +144,17 @@ function demandPerAllowed(experiment: Experiment): number {
   return demand / (Math.max(...limits) + overshootBoundOf(experiment)(first.rule, key, 0))
 }
 
+test('some experiments after the recorded ones have CPU limits and grace periods', () => {
+  const countIn = (first: number, field: string) =>
+    Array.from({ length: 100 }, (_, index) => drawExperiment(first + index)).filter(({ faults }) =>
+      faults.some((fault) => field in fault),
+    ).length
+  for (const field of ['cores', 'gracePeriodMs']) {
+    expect(countIn(1, field)).toBe(0)
+    expect(countIn(1_000, field)).toBeGreaterThan(1)
+  }
+})
+
 /** Calendars have random units, so only their type is compared. */
 function kindOf(algorithm: LimitPolicy['algorithm']): unknown {
   return algorithm?.type === 'calendar-window' ? algorithm.type : algorithm

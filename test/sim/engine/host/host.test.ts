@@ -45,6 +45,47 @@ describe('a slow host', () => {
   })
 })
 
+describe('a host with a CPU limit', () => {
+  test('answers later only while the fault lasts', () => {
+    const made = world()
+    made.scheduleFaults([
+      { atMs: 3_000, type: 'slow', node: n1, inputMs: 0, cores: 0.1, forMs: 2_000 },
+    ])
+    const [limited, free] = [3_100, 6_000].map((atMs) => {
+      made.runUntil(atMs)
+      for (let number = 0; number < 20; number++)
+        made.sendRequest(n1, { rule: 'demo', key: `k${number}`, cost: 1 })
+      made.runFor(1_000)
+      return Math.max(...made.answers.slice(-20).map((seen) => seen.answeredMs - seen.requestedMs))
+    })
+    expect(limited).toBeGreaterThan(150)
+    expect(free).toBeLessThan(5)
+  })
+})
+
+describe('a grace period', () => {
+  const leave = { atMs: 3_000, type: 'leave', node: n1, gracePeriodMs: 2_000 } as const
+
+  test('ends a leaver that still runs', () => {
+    const made = world()
+    made.scheduleFaults([{ ...leave, drainMs: 5_000 }])
+    made.runUntil(4_999)
+    expect(made.host(n1).isAlive).toBe(true)
+    made.runUntil(5_001)
+    expect(made.host(n1).isAlive).toBe(false)
+  })
+
+  test('does not end the next process', () => {
+    const made = world()
+    made.scheduleFaults([
+      { ...leave, drainMs: 0 },
+      { atMs: 4_500, type: 'start', node: n1 },
+    ])
+    made.runUntil(6_000)
+    expect(made.host(n1).isAlive).toBe(true)
+  })
+})
+
 describe("a host's clock", () => {
   test('has an offset and a drift', () => {
     const clock = new WallClock(1_000, 50, 100)
