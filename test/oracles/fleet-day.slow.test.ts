@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { mainCases, runsAllCases } from '../support/main-cases.ts'
 import { playDay } from './fleet-day/day.ts'
+import { playLargeTables } from './fleet-day/large-tables.ts'
+import { scarcityOf } from './fleet-day/scarcity.ts'
 
 test.each(mainCases(1, [1, 2, 3, 4]))(
   'customers notice nothing of day %i of up to 16 pods',
@@ -49,5 +51,26 @@ if (runsAllCases()) {
     const { steps, violations } = playDay(704_691_000, 60, 13)
     expect(steps.join('; ')).toContain('split off 7 with stale DNS; deploy to 7; deploy to 8; heal')
     expect(violations).toEqual([])
+  }, 240_000)
+}
+
+test.each(
+  mainCases(1, [
+    { seed: 1, overshoot: 0 },
+    { seed: 2, overshoot: 0 },
+    { seed: 9, overshoot: 11 },
+  ]),
+)(
+  'customers notice nothing of the scarce day $seed with an overshoot of $overshoot',
+  ({ seed, overshoot }) => {
+    const { steps, violations } = playDay(seed, 20, overshoot, scarcityOf(seed))
+    expect(violations, steps.join('; ')).toEqual([])
+  },
+  240_000,
+)
+
+if (runsAllCases()) {
+  test('checks do not wait for the hand-overs and repairs of large tables', () => {
+    expect(playLargeTables(1)).toEqual([])
   }, 240_000)
 }

@@ -24,6 +24,10 @@ export interface FleetOptions extends Omit<CustomerDemand, 'rule'> {
   readonly delay?: Delay | undefined
   /** Whether work takes no time. */
   readonly isInstant?: boolean
+  /** A pod is killed this long after its SIGTERM. Default: that of Kubernetes. */
+  readonly gracePeriodMs?: number
+  /** The time between the starts of pods that are added together. Default: none. */
+  readonly startIntervalMs?: number
   /** Rules that the customers do not use. */
   readonly otherRules?: readonly Rule[]
   readonly zones?: number | undefined
@@ -51,7 +55,6 @@ const POLL_MS = 100
 const READY_MS_MAX = 600_000
 /** A pod gets no further checks for this time before its SIGTERM. */
 const DRAIN_MS = 500
-/** A pod is killed this long after its SIGTERM. It is Kubernetes' default. */
 const GRACE_PERIOD_MS = 30_000
 
 /** Sidecars with processors and customers. Each new pod has a new identity and no disk. */
@@ -136,8 +139,10 @@ export class Fleet {
   /** Starts pods, and returns when they are ready. Each finds one of `seeds` first. */
   add(count: number, seeds: readonly NodeId[] = this.ready): void {
     const joining = new Set<NodeId>()
+    const { startIntervalMs } = this.#options
     let left = count
     for (let pod = 0; pod < count; pod++) {
+      if (startIntervalMs !== undefined) this.world.runFor(startIntervalMs)
       const processor = this.#newProcessor()
       processor.charge(WORK_MS.start)
       this.#load(processor, () => joining.add(this.#start(processor, seeds)))
@@ -171,7 +176,7 @@ export class Fleet {
   /** Returns when these pods, which have got SIGTERM, have ended. */
   awaitEnd(pods: readonly NodeId[]): void {
     const isAlive = (id: NodeId) => this.world.host(id).isAlive
-    this.#runUntil(GRACE_PERIOD_MS, () => !pods.some(isAlive))
+    this.#runUntil(this.#options.gracePeriodMs ?? GRACE_PERIOD_MS, () => !pods.some(isAlive))
     for (const id of pods.filter(isAlive)) this.world.kill(id)
   }
 

@@ -4,14 +4,14 @@ import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { CutReports } from './cut-reports.ts'
 
-const QUOTA = 1_000
+export const QUOTA = 1_000
 /** Refills no token during a day's play. */
 export const PLAN: Rule = {
   name: 'plan',
   limits: [{ rate: { count: 100, periodMs: 30 * 86_400_000 }, burst: QUOTA }],
 }
-const KEYS = Array.from({ length: 200 }, (_, index) => `account ${index}`)
-const EVERY_MS = 20
+/** Each account uses a token in this time. */
+const ROUND_MS = 4_000
 /** After this time, usage is exact also with `overshoot`. */
 const REPORTED_MS = 60_000
 
@@ -30,6 +30,7 @@ export class Accounts {
   admittedAtOnce = 0
   readonly #fleet: Fleet
   readonly #overshoot: number
+  readonly #keys: readonly string[]
   readonly #used = new Map<string, number>()
   /** The tokens of each key that killed pods or a split may have lost. */
   readonly #lostMax = new Map<string, number>()
@@ -41,15 +42,22 @@ export class Accounts {
   #unreported: Difference | undefined
   #turn = 0
 
-  constructor(fleet: Fleet, overshoot: number) {
+  constructor(fleet: Fleet, overshoot: number, count: number, hasLateOwners: boolean) {
     this.#fleet = fleet
+    this.#keys = Array.from({ length: count }, (_, index) => `account ${index}`)
     this.#overshoot = overshoot
     this.#cutReports = new CutReports(fleet.world)
+    let fallbackMs = 0
     fleet.world.addObserver({
-      onAnswer: ({ node, request: { rule, key, cost }, answer }) => {
+      onEvent: (_, { type }) => {
+        if (type === 'fallback') fallbackMs = fleet.world.nowMs
+      },
+      onAnswer: ({ node, request: { rule, key, cost }, answer, requestedMs }) => {
         if (rule !== PLAN.name || answer.type !== 'answer') return
         if (answer.allowed) this.#used.set(key, (this.#used.get(key) ?? 0) + cost)
         if (this.#cutOffPods.has(node)) return
+        // A fallback answers by its copy of the counts, and by its share. The next answer must be exact again.
+        if (hasLateOwners && cost > 0 && fallbackMs >= requestedMs) return
         if (answer.decidedBy === 'at_once') this.admittedAtOnce += 1
         else if (cost === 0 || answer.consistency !== 'partitioned')
           this.#compare(key, answer.remaining, cost === 0)
@@ -63,7 +71,7 @@ export class Accounts {
     const { limiter, replica } = this.#fleet.world.host(pod).node
     const { placement } = replica.membership
     const part = Math.ceil(this.#overshoot / (placement.members.length - 1))
-    for (const key of KEYS) {
+    for (const key of this.#keys) {
       const { hi } = (limiter.rule(PLAN.name) as RuleState).hash(key)
       const lost = placement.owner(hi) === pod ? 2 * this.#overshoot : part
       this.#lostMax.set(key, (this.#lostMax.get(key) ?? 0) + lost)
@@ -75,7 +83,7 @@ export class Accounts {
     const { world, ready } = this.#fleet
     const state = world.host(ready[0] as NodeId).node.limiter.rule(PLAN.name) as RuleState
     const reports = this.#cutReports.takeLost(cutOff, splitMs)
-    for (const key of KEYS) {
+    for (const key of this.#keys) {
       const { hi, lo } = state.hash(key)
       const tokens = reports
         .filter(({ rule, hashHi, hashLo }) => rule === PLAN.name && hashHi === hi && hashLo === lo)
@@ -87,7 +95,7 @@ export class Accounts {
   /** Some accounts use a token at a pod that reaches no owner. */
   useAtCutOff(pod: NodeId): void {
     this.#cutOffPods.add(pod)
-    for (const key of KEYS.slice(0, 5))
+    for (const key of this.#keys.slice(0, 5))
       this.#fleet.world.sendRequest(pod, { rule: PLAN.name, key, cost: 1 })
   }
 
@@ -99,7 +107,7 @@ export class Accounts {
     do {
       world.runFor(1_200)
       this.#unreported = undefined
-      for (const key of KEYS) this.#send(key, 0)
+      for (const key of this.#keys) this.#send(key, 0)
       world.runFor(500)
     } while (this.#unreported !== undefined && world.nowMs < untilMs)
     this.isPaused = false
@@ -118,8 +126,8 @@ export class Accounts {
 
   #useNext(): void {
     const { world } = this.#fleet
-    if (!this.isPaused) this.#send(KEYS[this.#turn % KEYS.length] as string, 1)
-    world.scheduleAt(world.nowMs + EVERY_MS, () => this.#useNext())
+    if (!this.isPaused) this.#send(this.#keys[this.#turn % this.#keys.length] as string, 1)
+    world.scheduleAt(world.nowMs + ROUND_MS / this.#keys.length, () => this.#useNext())
   }
 
   #send(key: string, cost: number): void {

@@ -5,17 +5,30 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Violation } from '../../../sim/checkers/oracle.ts'
 import { randomStream } from '../../../sim/engine/seeded-values.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
+import { PATIENCE_MS } from '../../../sim/studies/fleet/customers.ts'
 import { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { URGENT_COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { Accounts, PLAN } from './accounts.ts'
+import { DormantAccounts } from './dormant-accounts.ts'
 import { DNS_MODES, Platform } from './platform.ts'
+import { podsMinOf, type Scarcity, scarceFleetOptions } from './scarcity.ts'
 import { TRIAL, Trials } from './trials.ts'
 
-const API: Rule = { name: 'api', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] }
+export const API: Rule = {
+  name: 'api',
+  limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }],
+}
 const STEPS = 6
+/** The load of the oracle. On a scarce day, a pod with a tenth of a core has to answer its part of it. */
+const LOADS = {
+  instant: { accounts: 200, trialMs: 500 },
+  scarce: { accounts: 20, trialMs: 3_000 },
+} as const
+/** Before a fault, the accounts pause for this time beyond the last check of a trial. */
+const QUIET_MS = 500
 /** The numbers of docs/internals/proofs.md. */
-const INVARIANTS = { overshoot: 1, refusals: 2, shares: 14 } as const
+export const INVARIANTS = { overshoot: 1, refusals: 2, shares: 14 } as const
 
 export interface PlayedDay {
   readonly steps: readonly string[]
@@ -33,8 +46,13 @@ export interface PlayedDay {
  * Plays a random day of a fleet: pods with new identities come and go, fail, and are split.
  * `overshoot`: that of all rules, in tokens.
  */
-export function playDay(seed: number, podsMax: number, overshoot = 0): PlayedDay {
-  return new Day(seed, podsMax, overshoot).play()
+export function playDay(
+  seed: number,
+  podsMax: number,
+  overshoot = 0,
+  scarcity?: Scarcity,
+): PlayedDay {
+  return new Day(seed, podsMax, overshoot, scarcity).play()
 }
 
 /** A third of the seeds have one. It may be smaller or larger than the number of pods. */
@@ -45,17 +63,23 @@ export function drawOvershoot(seed: number): number {
 class Day {
   readonly #random: Random
   readonly #podsMax: number
+  readonly #podsMin: number
+  readonly #load: (typeof LOADS)[keyof typeof LOADS]
   readonly #fleet: Fleet
   readonly #platform: Platform
   readonly #accounts: Accounts
   /** Only with `overshoot`. */
   readonly #trials: Trials | undefined
+  /** Only with scarcity. */
+  readonly #dormant: DormantAccounts | undefined
   readonly #steps: string[] = []
   readonly #violations: Violation[] = []
 
-  constructor(seed: number, podsMax: number, overshoot: number) {
+  constructor(seed: number, podsMax: number, overshoot: number, scarcity: Scarcity | undefined) {
     this.#random = randomStream(seed, 'day')
     this.#podsMax = Math.min(podsMax, this.#pick([6, 12, 20, 30, 60]))
+    this.#podsMin = scarcity ? podsMinOf(scarcity) : 1
+    this.#load = scarcity ? LOADS.scarce : LOADS.instant
     const pods = this.#between(3, this.#podsMax)
     const withOvershoot = (rule: Rule): Rule => ({
       ...rule,
@@ -75,12 +99,23 @@ class Day {
       keysMax: 16_384,
       // As early as in a table that runs out of room.
       compactAfterMs: URGENT_COMPACTION_AFTER_MS,
-      isInstant: true,
+      ...(scarcity ? scarceFleetOptions(scarcity, demand.rule) : { isInstant: true }),
     })
     this.#platform = new Platform(this.#fleet.world)
-    this.#accounts = new Accounts(this.#fleet, overshoot)
+    if (scarcity) this.#dormant = new DormantAccounts(this.#fleet.world, scarcity.dormantAccounts)
+    this.#accounts = new Accounts(
+      this.#fleet,
+      overshoot,
+      this.#load.accounts,
+      scarcity !== undefined,
+    )
     if (overshoot > 0)
-      this.#trials = new Trials(this.#fleet, overshoot, () => this.#accounts.isPaused)
+      this.#trials = new Trials(
+        this.#fleet,
+        overshoot,
+        this.#load.trialMs,
+        () => this.#accounts.isPaused,
+      )
     this.#steps.push(`start ${pods}`)
   }
 
@@ -102,7 +137,8 @@ class Day {
       this.#judgeStep()
     }
     const hasSummaries = ready.some((id) => world.host(id).node.limiter.actors.hasSummaries)
-    if (this.#violations.length === 0 && ready.length > 1) {
+    // On a scarce day, the pod would be killed before its links return.
+    if (this.#violations.length === 0 && ready.length > 1 && this.#load === LOADS.instant) {
       this.#leaveWithStalledLinks()
       this.#judgeStep()
     }
@@ -113,7 +149,7 @@ class Day {
 
   #judgeStep(): void {
     this.#expectExact()
-    const difference = this.#accounts.findDifference()
+    const difference = this.#accounts.findDifference() ?? this.#dormant?.findDifference()
     if (difference)
       this.#expect(false, difference.isLost ? 'overshoot' : 'refusals', difference.text)
     if (this.#trials?.excess) this.#expect(false, 'overshoot', this.#trials.excess)
@@ -153,7 +189,9 @@ class Day {
     const kind = this.#pick(['out', 'in', 'deploy', 'blue-green'] as const)
     if (kind === 'out') fleet.add(this.#between(1, room), old)
     else if (kind === 'in')
-      fleet.remove(old.slice(this.#between(podsMin, Math.ceil(old.length / 2))))
+      fleet.remove(
+        old.slice(this.#between(Math.max(podsMin, this.#podsMin), Math.ceil(old.length / 2))),
+      )
     else {
       const step = Math.ceil(old.length / (kind === 'deploy' || old.length > 30 ? 4 : 1))
       while (old.length > 0) {
@@ -170,7 +208,8 @@ class Day {
     this.#steps.push(`kill ${pods}`)
     const endMs = this.#vanish(pods, true) + 15_000
     this.#fleet.add(pods.length)
-    this.#fleet.world.runFor(endMs - this.#fleet.world.nowMs)
+    // With little processor time, the new pods may only just have become ready.
+    this.#fleet.world.runFor(Math.max(PATIENCE_MS, endMs - this.#fleet.world.nowMs))
     this.#platform.lingering.clear()
   }
 
@@ -282,7 +321,7 @@ class Day {
 
   #pauseAccounts(): void {
     this.#accounts.isPaused = true
-    this.#fleet.world.runFor(1_000)
+    this.#fleet.world.runFor(this.#load.trialMs + QUIET_MS)
   }
 
   #between(least: number, most: number): number {

@@ -7,9 +7,8 @@ export const TRIAL: Rule = {
   name: 'trial',
   limits: [{ rate: { count: QUOTA, periodMs: 30 * 86_400_000 }, burst: QUOTA }],
 }
-const EVERY_MS = 2_000
-/** The checks of one key end before the fault for which the keys pause. */
-const SPAN_MS = 500
+/** A new key begins after so many times the span of one key's checks. */
+const SPANS = 4
 
 /** New keys that ask all pods for much more than their quota. None may exceed it by more than the bound. */
 export class Trials {
@@ -19,7 +18,7 @@ export class Trials {
   excess: string | undefined
   readonly #tokensLeft = new Map<string, number>()
 
-  constructor({ world, ready }: Fleet, overshoot: number, isPaused: () => boolean) {
+  constructor({ world, ready }: Fleet, overshoot: number, spanMs: number, isPaused: () => boolean) {
     world.addObserver({
       onAnswer: ({ request: { rule, key }, answer }) => {
         if (rule !== TRIAL.name || answer.type !== 'answer' || !answer.allowed) return
@@ -30,12 +29,12 @@ export class Trials {
     })
     const checks = 2 * (QUOTA + overshoot)
     const useNewKey = () => {
-      world.scheduleAt(world.nowMs + EVERY_MS, useNewKey)
+      world.scheduleAt(world.nowMs + SPANS * spanMs, useNewKey)
       if (isPaused()) return
       const key = `trial ${this.#tokensLeft.size}`
       this.#tokensLeft.set(key, QUOTA + overshoot + Math.ceil(QUOTA * this.minorityShare))
       for (let turn = 0; turn < checks; turn++) {
-        world.scheduleAt(world.nowMs + (turn * SPAN_MS) / checks, () => {
+        world.scheduleAt(world.nowMs + (turn * spanMs) / checks, () => {
           const pod = ready[turn % ready.length] as NodeId
           world.sendRequest(pod, { rule: TRIAL.name, key, cost: 1 })
         })

@@ -4,6 +4,7 @@ import { drawLargeSize } from '../../../sim/swarm/draw-experiment.ts'
 import { mixedRandom } from '../../model/random-sequences.ts'
 import { type Months, playMonths } from '../../oracles/billing-months/play.ts'
 import { drawOvershoot, type PlayedDay, playDay } from '../../oracles/fleet-day/day.ts'
+import { drawScarcity, type Scarcity } from '../../oracles/fleet-day/scarcity.ts'
 import { playNumbers } from '../../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../../oracles/overshoot/play.ts'
 import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
@@ -38,15 +39,22 @@ async function playBillingMonths(months: Months): Promise<Outcome> {
 }
 
 const PODS_MAX = 60
+/** Pods with little processor time take longer to start, so their days are longer. */
+const SCARCE_PODS_MAX = 20
 
 interface Day {
   readonly podsMax: number
   readonly overshoot?: number
+  readonly scarcity?: Scarcity
 }
 
 export const FLEET_DAY: Oracle<Day> = {
   ...fleetOracle(playDay),
-  draw: (seed) => ({ podsMax: PODS_MAX, overshoot: drawOvershoot(seed) }),
+  draw: (seed) => {
+    const scarcity = drawScarcity(seed)
+    const day = { podsMax: PODS_MAX, overshoot: drawOvershoot(seed) }
+    return scarcity ? { ...day, podsMax: SCARCE_PODS_MAX, scarcity } : day
+  },
 }
 export const OVERSHOOT = fleetOracle((seed, podsMax) =>
   seed % 3 === 0 ? playNumbers(seed) : playOvershoot(seed, podsMax, seed % 3 === 1),
@@ -58,10 +66,11 @@ function fleetOracle(
     seed: number,
     podsMax: number,
     overshoot?: number,
+    scarcity?: Scarcity,
   ) => Pick<PlayedDay, 'violations' | 'steps' | 'mostPods'>,
 ): Oracle<Day> {
-  const play = ({ podsMax, overshoot }: Day, seed: number): Outcome => {
-    const { violations, steps, mostPods } = playFleet(seed, podsMax, overshoot)
+  const play = ({ podsMax, overshoot, scarcity }: Day, seed: number): Outcome => {
+    const { violations, steps, mostPods } = playFleet(seed, podsMax, overshoot, scarcity)
     return { wrong: violations.map(formatViolation), steps, nodes: mostPods }
   }
   return {
