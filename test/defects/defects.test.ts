@@ -6,7 +6,7 @@ import { DEFECTS } from './all.ts'
 import { edited, planted } from './defect.ts'
 import { recordedTrial, withTable } from './docs-table.ts'
 import { HONEST_SWARM } from './fair.ts'
-import { FLEET_DAY } from './fleets.ts'
+import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
 import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 import { rowOf } from './report.ts'
 
@@ -27,6 +27,8 @@ describe('every defect', () => {
     const saved = readdirSync(new URL('../sim/regressions/', import.meta.url))
     const runs = [
       FLEET_DAY,
+      SCARCE_DAY,
+      LARGE_TABLES,
       HONEST_SWARM,
       OVERSHOOT_RUN,
       PER_NODE_RUN,

@@ -9,15 +9,17 @@ import { drawExperiment } from '../../sim/swarm/draw-experiment.ts'
 import { drawHonestExperiment } from '../../sim/swarm/draw-fair.ts'
 import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
+import { playLargeTables } from '../oracles/fleet-day/large-tables.ts'
+import { scarcityOf } from '../oracles/fleet-day/scarcity.ts'
 import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { HONEST_SWARM } from './fair.ts'
-import { FLEET_DAY } from './fleets.ts'
+import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
 import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
-  /** A scenario, `SWARM`, `HONEST_SWARM`, `FLEET_DAY`, `OVERSHOOT_RUN`, one of the `OVERSHOOT_SWARMS`, or the file of a saved regression. */
+  /** A scenario, `SWARM`, `HONEST_SWARM`, `FLEET_DAY`, `SCARCE_DAY`, `LARGE_TABLES`, `OVERSHOOT_RUN`, one of the `OVERSHOOT_SWARMS`, or the file of a saved regression. */
   readonly name: string
   readonly seed: number
 }
@@ -40,6 +42,8 @@ export function examine(trial: Trial): readonly Violation[] {
 
 function play({ name, seed }: Trial): readonly Violation[] {
   if (name === FLEET_DAY) return playDay(seed, 2 * NODES_MAX).violations
+  if (name === SCARCE_DAY) return playDay(seed, 2 * NODES_MAX, 0, scarcityOf(seed)).violations
+  if (name === LARGE_TABLES) return playLargeTables(seed)
   if (name === OVERSHOOT_RUN) return playOvershoot(seed, 2 * NODES_MAX).violations
   if (name === PER_NODE_RUN) return playOvershoot(seed, 3 * NODES_MAX, true).violations
   if (name === NUMBERS_RUN) return playNumbers(seed).violations

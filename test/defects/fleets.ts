@@ -2,10 +2,17 @@ import type { Defect } from './defect.ts'
 
 /** A random day of `test/oracles/fleet-day`, drawn from the seed. */
 export const FLEET_DAY = 'fleet-day'
+/** The same with CPU limits and a grace period of 2 s. */
+export const SCARCE_DAY = 'scarce fleet-day'
+/** Pods with little processor time move large tables. */
+export const LARGE_TABLES = 'large tables'
 
 function defect(name: string, breaks: string, file: string, find: string, replace: string): Defect {
   return { name, breaks, edits: [{ file, find, replace }], scenarios: [FLEET_DAY] }
 }
+
+const TAKE = '  take(job: Job, nowMs: number): number {'
+const LEAVE = '  leave(nowMs: number): void {'
 
 /** Mistakes that show when pods come and go. */
 export const FLEETS: readonly Defect[] = [
@@ -72,4 +79,45 @@ export const FLEETS: readonly Defect[] = [
     'if (absences === undefined) return',
     'return',
   ),
+  {
+    name: 'leaver-pauses',
+    breaks: 'a leaving node pauses for 3 s before its hand-over, and is killed after 2 s',
+    edits: [
+      {
+        file: 'cluster/scheduler/work-budget.ts',
+        find: '  isYielding = false\n',
+        replace: '  isYielding = false\n  pausedUntilMs = 0\n',
+      },
+      {
+        file: 'cluster/scheduler/work-budget.ts',
+        find: TAKE,
+        replace: `${TAKE} if (nowMs < this.pausedUntilMs) return 0`,
+      },
+      {
+        file: 'cluster/replica.ts',
+        find: LEAVE,
+        replace: `${LEAVE} this.budget.pausedUntilMs = nowMs + 3_000`,
+      },
+    ],
+    scenarios: [SCARCE_DAY],
+    invariant: 1,
+  },
+  {
+    name: 'repairs-before-checks',
+    breaks: 'bulk frames and whole tables are handled at once, while checks wait',
+    edits: [
+      {
+        file: 'cluster/scheduler/scheduler.ts',
+        find: 'if (!this.#mayWait(from, frame)) {',
+        replace: 'if (true) {',
+      },
+      {
+        file: 'cluster/scheduler/work-budget.ts',
+        find: TAKE,
+        replace: `${TAKE} this.#askedRank = 0; this.stepRows += this.#rowCount(); return Math.max(STEP_ROWS_MIN, this.#rowCount())`,
+      },
+    ],
+    scenarios: [LARGE_TABLES],
+    invariant: 2,
+  },
 ]
