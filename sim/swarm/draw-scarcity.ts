@@ -4,7 +4,7 @@ import { mixedStream } from '../engine/seeded-values.ts'
 import { chanceOneIn, pick } from './random-choice.ts'
 
 /** The CPU limits of ordinary sidecars. */
-export const SIDECAR_CORES: readonly number[] = [0.1, 0.2, 0.3]
+const SIDECAR_CORES: readonly number[] = [0.1, 0.2, 0.3]
 /** The least that Kubernetes leaves a sidecar between SIGTERM and SIGKILL. */
 export const SIDECAR_GRACE_PERIOD_MS = 2_000
 

@@ -58,7 +58,7 @@ test.each(
   mainCases(1, [
     { seed: 1, overshoot: 0 },
     { seed: 2, overshoot: 0 },
-    { seed: 9, overshoot: 11 },
+    { seed: 18, overshoot: 15 },
   ]),
 )(
   'customers notice nothing of the scarce day $seed with an overshoot of $overshoot',

@@ -3,6 +3,7 @@ import type { Fleet } from '../../../sim/studies/fleet/fleet.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 import type { RuleState } from '../../../src/core/limiter/tables/rule-state.ts'
 import { CutReports } from './cut-reports.ts'
+import { OpenUndos } from './open-undos.ts'
 
 export const QUOTA = 1_000
 /** Refills no token during a day's play. */
@@ -37,6 +38,8 @@ export class Accounts {
   /** Pods that decide without the counts of a key. */
   readonly #cutOffPods = new Set<NodeId>()
   readonly #cutReports: CutReports
+  /** Only if owners can be late. */
+  readonly #openUndos: OpenUndos | undefined
   #difference: Difference | undefined
   /** A difference that reports on their way can explain. */
   #unreported: Difference | undefined
@@ -47,6 +50,7 @@ export class Accounts {
     this.#keys = Array.from({ length: count }, (_, index) => `account ${index}`)
     this.#overshoot = overshoot
     this.#cutReports = new CutReports(fleet.world)
+    if (hasLateOwners) this.#openUndos = new OpenUndos(fleet.world)
     let fallbackMs = 0
     fleet.world.addObserver({
       onEvent: (_, { type }) => {
@@ -115,7 +119,8 @@ export class Accounts {
   }
 
   #compare(key: string, remaining: number, isAfterStep: boolean): void {
-    const right = QUOTA - (this.#used.get(key) ?? 0)
+    const twice = this.#openUndos?.tokensOf(PLAN.name, key) ?? 0
+    const right = QUOTA - (this.#used.get(key) ?? 0) - twice
     const [missing, lostMax] = [remaining - right, this.#lostMax.get(key) ?? 0]
     const difference = { isLost: missing > 0, text: `${key} has ${remaining} left, not ${right}` }
     if (missing < 0 || missing > lostMax + this.#overshoot) this.#difference ??= difference

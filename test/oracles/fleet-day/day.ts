@@ -20,7 +20,7 @@ export const API: Rule = {
   limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }],
 }
 const STEPS = 6
-/** The load of the oracle. On a scarce day, a pod with a tenth of a core has to answer its part of it. */
+/** The load of the oracle. On a scarce day, a few pods with CPU limits have to answer it. */
 const LOADS = {
   instant: { accounts: 200, trialMs: 500 },
   scarce: { accounts: 20, trialMs: 3_000 },

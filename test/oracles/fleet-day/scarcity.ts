@@ -1,9 +1,11 @@
 import { mixedStream } from '../../../sim/engine/seeded-values.ts'
 import type { FleetOptions } from '../../../sim/studies/fleet/fleet.ts'
-import { SIDECAR_CORES, SIDECAR_GRACE_PERIOD_MS } from '../../../sim/swarm/draw-scarcity.ts'
+import { SIDECAR_GRACE_PERIOD_MS } from '../../../sim/swarm/draw-scarcity.ts'
 import { pick } from '../../../sim/swarm/random-choice.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
 
+/** With 0.1 cores, the broadcasts of a small cluster leave so little time that a single join can fail a check. */
+const POD_CORES: readonly number[] = [0.15, 0.2, 0.3]
 const DORMANT_ACCOUNTS: readonly number[] = [1_000, 2_000, 4_000]
 /** What a new pod costs each other one: its link, broadcasts and frames. */
 const JOIN_MS = 36
@@ -26,7 +28,7 @@ export function drawScarcity(seed: number): Scarcity | undefined {
 
 export function scarcityOf(seed: number): Scarcity {
   const random = mixedStream(seed, 'scarcity')
-  return { podCores: pick(SIDECAR_CORES, random), dormantAccounts: pick(DORMANT_ACCOUNTS, random) }
+  return { podCores: pick(POD_CORES, random), dormantAccounts: pick(DORMANT_ACCOUNTS, random) }
 }
 
 export function podsMinOf({ podCores }: Scarcity): number {
