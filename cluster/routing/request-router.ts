@@ -312,10 +312,13 @@ export class RequestRouter {
    * change that this node knows. Otherwise a third node with fewer counts would decide the key at
    * the same time as the owner.
    */
-  #hasMoved({ hashHi, hops }: InFlightCheck, sender: NodeId, view: number, nowMs: number): boolean {
+  #hasMoved(check: InFlightCheck, sender: NodeId, view: number, nowMs: number): boolean {
+    const { hashHi, hops } = check
     const { placement, self, ringChangedMs } = this.#membership
     const owner = placement.owner(hashHi)
     if (hops < HOPS_MAX) return owner === sender
+    // It gives back what this node has admitted too late, and its sender would not ask another node.
+    if (check.action === 'undo' && check.expiresMs === undefined) return false
     const isInFlux = view !== placement.view && nowMs - ringChangedMs < OWNERSHIP_TRANSFER_MS_MAX
     return owner !== self.id && (isInFlux || self.state === 'left')
   }

@@ -3,7 +3,7 @@ import type { Simulation } from '../../../sim/engine/simulation.ts'
 
 /**
  * If a late pod admits a check that a fallback has admitted, too, it gets an undo. Until it executes that,
- * the tokens count twice. They do so for good if it has ended, or answers `moved`.
+ * the tokens count twice. They do so for good only if it has ended.
  */
 export class OpenUndos {
   readonly #world: Simulation
@@ -20,8 +20,7 @@ export class OpenUndos {
           for (const check of message.checks)
             if (check.action === 'undo') this.#undos.set(`${from} ${check.id}`, check)
         } else if (message.type === 'reply') {
-          for (const { id, verdict } of message.decisions)
-            if (verdict === 'allowed') this.#undos.delete(`${to} ${id}`)
+          for (const { id } of message.decisions) this.#undos.delete(`${to} ${id}`)
         }
       },
     })
