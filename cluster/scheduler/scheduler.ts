@@ -156,8 +156,9 @@ export class Scheduler {
   }
 
   #tick(): void {
-    this.#isTickDue = false
+    // If a frame throws, the tick stays due: only a tick plans the next one.
     if (this.#node.needsAllMessages) this.#inbox.flushAll()
+    this.#isTickDue = false
     this.#host.tick()
     this.#node.budget.endTick(this.#host.nowMs())
   }

@@ -11,6 +11,7 @@ import { anyMessage } from '../../support/core/messages.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 
 const REPAIR = encodeMessage(pushedCounts(NO_COUNTS))
+const FAILING = REPAIR.slice()
 const REPLY = encodeMessage({ type: 'reply', view: 1, decisions: [], counts: NO_COUNTS })
 const SETTINGS = encodeMessage({ type: 'settings', rules: 'a', gossipIntervalMs: 500, fanout: 3 })
 
@@ -27,7 +28,10 @@ function slowNode(isLarge = true) {
   }
   const scheduler = new Scheduler(node, {
     nowMs: () => node.nowMs,
-    deliver: (from, frame) => work(`${from} ${peekKind(frame)}`, 3),
+    deliver(from, frame) {
+      if (frame === FAILING) throw new Error('a listener has failed')
+      work(`${from} ${peekKind(frame)}`, 3)
+    },
     tick() {
       budget.startTick(node.nowMs)
       if (budget.take('repair', node.nowMs) > 0) work('rows', 10)
@@ -78,6 +82,16 @@ test.each([
   for (let count = 0; count < 5; count++) scheduler.onFrame(n1, REPAIR)
   endTurn()
   expect(done).toEqual([...Array(frames).fill('n1 repair'), 'rows', 'tick'])
+})
+
+test.each([0, 2])('the tick still comes if a frame throws after %i others', (others) => {
+  const { node, scheduler, done, endTurn } = slowNode()
+  node.needsAllMessages = true
+  for (const frame of [...Array(others).fill(REPAIR), FAILING]) scheduler.onFrame(n1, frame)
+  scheduler.onTickDue()
+  expect(endTurn).toThrow('a listener has failed')
+  endTurn()
+  expect(done.at(-1)).toBe('tick')
 })
 
 /** A node with endless background work gets 40 connections at once. */
