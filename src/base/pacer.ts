@@ -2,8 +2,11 @@ import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promi
 
 /** Work in one turn of the event loop. Timers are not exact enough to pause after less, so less adds up. */
 const TURN_MS = 1
-/** A job pauses this many times as long as it has worked, so it takes a quarter of the time at most. */
-const PAUSE_FACTOR = 3
+/**
+ * A job pauses this many times as long as it has worked. Background jobs recur, and have to fit into a
+ * CPU limit of a tenth of a core.
+ */
+const PAUSE_FACTORS = { steady: 3, background: 10 }
 /** A step may include a stall of the process. Other nodes still have to get their answers in time. */
 const PAUSE_MS_MAX = 250
 /** A batch is processed in one step. So many limits are encoded in about a millisecond. */
@@ -34,7 +37,7 @@ export class Pacer {
     this.#workedMs += performance.now() - this.#turnStartMs
     if (this.#pace === 'urgent' || this.#workedMs < TURN_MS) await nextTurn()
     else {
-      const pauseMs = Math.min(PAUSE_FACTOR * this.#workedMs, PAUSE_MS_MAX)
+      const pauseMs = Math.min(PAUSE_FACTORS[this.#pace] * this.#workedMs, PAUSE_MS_MAX)
       const options = this.#pace === 'steady' ? {} : { ref: false, signal: this.#hurried.signal }
       this.#workedMs = 0
       await delay(pauseMs, undefined, options).catch(() => undefined)

@@ -23,7 +23,7 @@ describe('in virtual time', () => {
   test.each([
     ['urgent', 4, 0],
     ['steady', 4, 12],
-    ['background', 4, 12],
+    ['background', 4, 40],
     ['steady', 5_000, 250],
   ] as const)(
     'a job that is %s and has worked for %i ms pauses for %i ms',
