@@ -1,19 +1,9 @@
 import type { Counts, MergeResult } from '../crdt/counts.ts'
 import type { NodeId } from '../crdt/node-id.ts'
-import type { AntiEntropy } from './anti-entropy/anti-entropy.ts'
 import { kindOfRepair } from './anti-entropy/push.ts'
-import type { EntryReplication } from './entries/entry-replication.ts'
-import type { Heartbeats } from './gossip/heartbeats.ts'
-import type { HandOver } from './hand-over/hand-over.ts'
-import type { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
 import { handsOverAll } from './hand-over/peers-of-leaver.ts'
-import type { LocalModeSync } from './local-mode/local-mode-sync.ts'
-import type { ClockOffsets } from './membership/clock-offsets.ts'
 import { isAccusation, isRingState } from './membership/member-record.ts'
 import type { Membership } from './membership/membership.ts'
-import type { MembershipSync } from './membership/membership-sync.ts'
-import type { PeerMetadataTable } from './membership/peer-metadata.ts'
-import type { Refusals } from './membership/refusals.ts'
 import type {
   ForwardMessage,
   GossipMessage,
@@ -28,42 +18,9 @@ import type {
   ReplyMessage,
   SettingsMessage,
 } from './message.ts'
-import type { Outbox } from './outbox.ts'
-import type { PartitionWeightTables } from './partition/weight-tables.ts'
-import type { AllotmentHandler } from './regions/allotment-messages.ts'
-import type { ReplicatedState } from './replicated-state.ts'
-import type { Zones } from './replication/zones.ts'
+import type { ReplicaParts } from './replica-parts.ts'
 import { EMPTY_RING_VIEW } from './ring/placement.ts'
-import type { AwaitedKeys } from './routing/awaited-keys.ts'
-import type { OwnershipTransfer } from './routing/ownership-transfer.ts'
-import type { RequestRouter } from './routing/request-router.ts'
 import { FORWARD_STALE_MS } from './routing/resource-limits.ts'
-
-export interface MessageHandlerDependencies {
-  readonly membership: Membership
-  readonly state: ReplicatedState
-  readonly antiEntropy: AntiEntropy
-  readonly handOver: HandOver
-  readonly handOverReceiver: HandOverReceiver
-  readonly awaitedKeys: AwaitedKeys
-  readonly membershipSync: MembershipSync
-  readonly refusals: Refusals
-  readonly ownershipTransfer: OwnershipTransfer
-  readonly requestRouter: RequestRouter
-  readonly heartbeats: Heartbeats
-  readonly clockOffsets: ClockOffsets
-  readonly peerMetadata: PeerMetadataTable
-  readonly zones: Zones
-  readonly weightTables: PartitionWeightTables
-  readonly localModeSync: LocalModeSync
-  readonly entries: EntryReplication
-  readonly allotments?: AllotmentHandler | undefined
-  readonly outbox: Outbox
-  /** If given, only these peers may be members. */
-  readonly allowedPeers?: ReadonlySet<NodeId> | undefined
-  /** Removes a peer that places keys differently. */
-  readonly expel: (peer: NodeId, nowMs: number) => void
-}
 
 /**
  * Passes each message from a peer to the components that it concerns. Members and counts of a
@@ -71,58 +28,31 @@ export interface MessageHandlerDependencies {
  * came with it.
  */
 export class MessageHandler {
+  readonly #parts: ReplicaParts
   readonly #membership: Membership
-  readonly #state: ReplicatedState
-  readonly #antiEntropy: AntiEntropy
-  readonly #handOver: HandOver
-  readonly #handOverReceiver: HandOverReceiver
-  readonly #awaitedKeys: AwaitedKeys
-  readonly #membershipSync: MembershipSync
-  readonly #refusals: Refusals
-  readonly #ownershipTransfer: OwnershipTransfer
-  readonly #requestRouter: RequestRouter
-  readonly #heartbeats: Heartbeats
-  readonly #clockOffsets: ClockOffsets
-  readonly #peerMetadata: PeerMetadataTable
-  readonly #zones: Zones
-  readonly #weightTables: PartitionWeightTables
-  readonly #localModeSync: LocalModeSync
-  readonly #entries: EntryReplication
-  readonly #allotments: AllotmentHandler | undefined
-  readonly #outbox: Outbox
+  /** If given, only these peers may be members. */
   readonly #allowedPeers: ReadonlySet<NodeId> | undefined
-  readonly #expel: MessageHandlerDependencies['expel']
+  /** Removes a peer that places keys differently. */
+  readonly #expel: (peer: NodeId, nowMs: number) => void
 
-  constructor(dependencies: MessageHandlerDependencies) {
-    this.#membership = dependencies.membership
-    this.#state = dependencies.state
-    this.#antiEntropy = dependencies.antiEntropy
-    this.#handOver = dependencies.handOver
-    this.#handOverReceiver = dependencies.handOverReceiver
-    this.#awaitedKeys = dependencies.awaitedKeys
-    this.#membershipSync = dependencies.membershipSync
-    this.#refusals = dependencies.refusals
-    this.#ownershipTransfer = dependencies.ownershipTransfer
-    this.#requestRouter = dependencies.requestRouter
-    this.#heartbeats = dependencies.heartbeats
-    this.#clockOffsets = dependencies.clockOffsets
-    this.#peerMetadata = dependencies.peerMetadata
-    this.#zones = dependencies.zones
-    this.#weightTables = dependencies.weightTables
-    this.#localModeSync = dependencies.localModeSync
-    this.#entries = dependencies.entries
-    this.#allotments = dependencies.allotments
-    this.#outbox = dependencies.outbox
-    this.#allowedPeers = dependencies.allowedPeers
-    this.#expel = dependencies.expel
+  constructor(
+    parts: ReplicaParts,
+    allowedPeers: ReadonlySet<NodeId> | undefined,
+    expel: (peer: NodeId, nowMs: number) => void,
+  ) {
+    this.#parts = parts
+    this.#membership = parts.membership
+    this.#allowedPeers = allowedPeers
+    this.#expel = expel
   }
 
   handle(from: NodeId, message: Message, nowMs: number): void {
-    if (message.type !== 'settings' && this.#peerMetadata.placesKeysDifferently(from)) {
+    const parts = this.#parts
+    if (message.type !== 'settings' && parts.peerMetadata.placesKeysDifferently(from)) {
       const record = 'members' in message && message.members.find(({ id }) => id === from)
       if (!record) return
-      this.#peerMetadata.setState(from, record.state)
-      this.#refusals.onIncompatiblePeer(record)
+      parts.peerMetadata.setState(from, record.state)
+      parts.refusals.onIncompatiblePeer(record)
       return
     }
     switch (message.type) {
@@ -142,22 +72,22 @@ export class MessageHandler {
         this.#onReply(from, message, nowMs)
         break
       case 'digest':
-        this.#antiEntropy.onDigest(from, message, nowMs)
+        parts.antiEntropy.onDigest(from, message, nowMs)
         break
       case 'repair':
         this.#onRepair(from, message, nowMs)
         break
       case 'hand-over-sent':
-        this.#handOverReceiver.onSent(from, message)
+        parts.handOverReceiver.onSent(from, message)
         break
       case 'hand-over-confirmed':
-        this.#handOver.onConfirmed(from, message.id, nowMs)
+        parts.handOver.onConfirmed(from, message.id, nowMs)
         break
       case 'key-request':
-        this.#awaitedKeys.onRequest(from, message.key, nowMs)
+        parts.awaitedKeys.onRequest(from, message.key, nowMs)
         break
       case 'key-sent':
-        this.#requestRouter.onKeyFetched(from, message.key, nowMs)
+        parts.requestRouter.onKeyFetched(from, message.key, nowMs)
         break
       case 'ownership-transfer':
         this.#onOwnershipTransfer(from, message, nowMs)
@@ -166,25 +96,25 @@ export class MessageHandler {
         this.#onSettings(from, message, nowMs)
         break
       case 'weights':
-        this.#weightTables.onTables(message.tables)
+        parts.weightTables.onTables(message.tables)
         break
       case 'local-sync':
         this.#onLocalSync(from, message, nowMs)
         break
       case 'allotment-request':
         this.#mergeCounts(message.counts, from, from, nowMs)
-        this.#allotments?.receive(from, message, nowMs)
+        parts.allotments.receive(from, message, nowMs)
         break
       case 'allotment-grant':
       case 'allotment-transfer':
-        this.#allotments?.receive(from, message, nowMs)
+        parts.allotments.receive(from, message, nowMs)
         break
       case 'overshoot-sync':
       case 'question':
       case 'report':
         break
       default:
-        this.#entries.handle(from, message, nowMs)
+        parts.entries.handle(from, message, nowMs)
     }
   }
 
@@ -193,22 +123,22 @@ export class MessageHandler {
     this.#mergeMembers(from, gossip.members, nowMs)
     this.#membership.dropKnownRumours(gossip.members)
     this.#mergeCounts(gossip.counts, from, from, nowMs)
-    this.#heartbeats.onGossip(from, gossip.sequence)
+    this.#parts.heartbeats.onGossip(from, gossip.sequence)
     this.#recordHeartbeat(from, known, gossip, nowMs)
   }
 
   #onHeartbeat(from: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
-    this.#heartbeats.onHeartbeat(from, heartbeat, nowMs)
+    const { heartbeats, refusals, membershipSync, antiEntropy } = this.#parts
+    heartbeats.onHeartbeat(from, heartbeat, nowMs)
     const known = this.#membership.record(from)
-    this.#refusals.onHeartbeat(from, heartbeat.sentMs)
+    refusals.onHeartbeat(from, heartbeat.sentMs)
     // The peer may have restarted since this heartbeat. Only a process that still runs answers.
     if (known !== undefined && heartbeat.incarnation < known.incarnation)
-      this.#membershipSync.onOutdatedPeer(from, nowMs)
+      membershipSync.onOutdatedPeer(from, nowMs)
     this.#recordHeartbeat(from, known, heartbeat, nowMs)
     // A running sync may have started before the loss. Start another one when it is complete.
-    if (!this.#antiEntropy.isSynced(from)) return
-    if (this.#heartbeats.hasLostGossip(from, heartbeat, nowMs))
-      this.#antiEntropy.startSync(from, nowMs)
+    if (!antiEntropy.isSynced(from)) return
+    if (heartbeats.hasLostGossip(from, heartbeat, nowMs)) antiEntropy.startSync(from, nowMs)
   }
 
   /** `known`: the member's record before this message. */
@@ -218,45 +148,48 @@ export class MessageHandler {
     heartbeat: Heartbeat & Pick<HeartbeatMessage, 'contacts'>,
     nowMs: number,
   ): void {
+    const { clockOffsets, membershipSync, peerMetadata, weightTables } = this.#parts
     const { incarnation, sentMs, view, weightReport, contacts } = heartbeat
     if (known !== undefined && incarnation < known.incarnation) return
     this.#membership.recordContact(from, nowMs)
     if (known !== undefined) {
-      const lateMs = this.#clockOffsets.recordFrame(from, sentMs, nowMs)
+      const lateMs = clockOffsets.recordFrame(from, sentMs, nowMs)
       this.#membership.failureDetector.recordHeartbeat(from, sentMs)
       const returned = contacts && this.#membership.mergeContacts(contacts, nowMs - lateMs, nowMs)
-      for (const id of returned ?? []) this.#membershipSync.onReturn(id, nowMs)
-      this.#peerMetadata.setView(from, view, nowMs)
-      if (weightReport !== undefined) this.#weightTables.onReport(from, incarnation, weightReport)
+      for (const id of returned ?? []) membershipSync.onReturn(id, nowMs)
+      peerMetadata.setView(from, view, nowMs)
+      if (weightReport !== undefined) weightTables.onReport(from, incarnation, weightReport)
     }
-    if (this.#membership.record(from)?.state === 'dead') this.#membershipSync.onReturn(from, nowMs)
-    if (view !== this.#membership.placement.view) this.#membershipSync.onViewMismatch(from, nowMs)
+    if (this.#membership.record(from)?.state === 'dead') membershipSync.onReturn(from, nowMs)
+    if (view !== this.#membership.placement.view) membershipSync.onViewMismatch(from, nowMs)
   }
 
   #onMembershipSync(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
+    const { refusals, membershipSync } = this.#parts
     this.#mergeMembers(from, sync.members, nowMs)
     this.#mergeAbsences(from, sync, nowMs)
     this.#followRefusal(from, sync, nowMs)
     // The message is no sign of life of the later process.
-    if (this.#refusals.peers.get(from)?.own?.reason === 'identity') return
+    if (refusals.peers.get(from)?.own?.reason === 'identity') return
     this.#membership.recordContact(from, nowMs)
     if (this.#membership.mode.isLarge && this.#membership.record(from)?.state === 'dead')
-      this.#membershipSync.onReturn(from, nowMs)
+      membershipSync.onReturn(from, nowMs)
     if (sync.view === this.#membership.placement.view) return
-    if (sync.view === EMPTY_RING_VIEW) this.#membershipSync.onNewPeer(from, nowMs)
-    else this.#membershipSync.onViewMismatch(from, nowMs)
+    if (sync.view === EMPTY_RING_VIEW) membershipSync.onNewPeer(from, nowMs)
+    else membershipSync.onViewMismatch(from, nowMs)
   }
 
   #followRefusal(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {
-    const before = this.#refusals.peers.get(from)
-    this.#refusals.onSync(from, sync, nowMs)
-    const after = this.#refusals.peers.get(from)
+    const { refusals, membershipSync, antiEntropy } = this.#parts
+    const before = refusals.peers.get(from)
+    refusals.onSync(from, sync, nowMs)
+    const after = refusals.peers.get(from)
     const hasEnded = before !== undefined && after === undefined
     if (hasEnded || before?.own?.reason !== after?.own?.reason)
-      this.#membershipSync.onRefusalChanged(from, nowMs)
-    else if (sync.objection !== undefined) this.#membershipSync.onObjection(from, nowMs)
+      membershipSync.onRefusalChanged(from, nowMs)
+    else if (sync.objection !== undefined) membershipSync.onObjection(from, nowMs)
     // The counts that came with the link may have been in the future then.
-    if (hasEnded) this.#antiEntropy.startSync(from, nowMs)
+    if (hasEnded) antiEntropy.startSync(from, nowMs)
   }
 
   #mergeAbsences(from: NodeId, { members, absences }: MembershipSyncMessage, nowMs: number): void {
@@ -266,66 +199,68 @@ export class MessageHandler {
       if (record && this.#mayBeMember(record.id))
         this.#membership.mergeAbsence(record, absence, nowMs)
     }
-    this.#membershipSync.onAbsences(from, absences, nowMs)
+    this.#parts.membershipSync.onAbsences(from, absences, nowMs)
   }
 
   #onForward(from: NodeId, forward: ForwardMessage, nowMs: number): void {
+    const { clockOffsets, outbox, requestRouter, membershipSync } = this.#parts
     this.#membership.recordContact(from, nowMs)
     this.#mergeCounts(forward.counts, undefined, from, nowMs)
-    const lateMs = this.#clockOffsets.recordFrame(from, forward.sentMs, nowMs)
+    const lateMs = clockOffsets.recordFrame(from, forward.sentMs, nowMs)
     if (lateMs > FORWARD_STALE_MS) {
-      this.#outbox.emit({ type: 'forward_stale', peer: from, checks: forward.checks.length })
-      this.#requestRouter.onStaleForward(from, forward, nowMs)
+      outbox.emit({ type: 'forward_stale', peer: from, checks: forward.checks.length })
+      requestRouter.onStaleForward(from, forward, nowMs)
       return
     }
-    if (forward.view !== this.#membership.placement.view)
-      this.#membershipSync.onViewMismatch(from, nowMs)
-    this.#requestRouter.onForward(from, forward, lateMs, nowMs)
+    if (forward.view !== this.#membership.placement.view) membershipSync.onViewMismatch(from, nowMs)
+    requestRouter.onForward(from, forward, lateMs, nowMs)
   }
 
   #onReply(from: NodeId, reply: ReplyMessage, nowMs: number): void {
     this.#membership.recordContact(from, nowMs)
     this.#mergeCounts(reply.counts, from, from, nowMs)
     if (reply.view !== this.#membership.placement.view)
-      this.#membershipSync.onViewMismatch(from, nowMs)
-    this.#requestRouter.onReply(from, reply, nowMs)
+      this.#parts.membershipSync.onViewMismatch(from, nowMs)
+    this.#parts.requestRouter.onReply(from, reply, nowMs)
   }
 
   #onRepair(from: NodeId, repair: RepairMessage, nowMs: number): void {
+    const { awaitedKeys, peerMetadata, antiEntropy } = this.#parts
     const sender = this.#membership.record(from)?.state
-    const kind = kindOfRepair(repair, sender, this.#awaitedKeys.isFetching)
+    const kind = kindOfRepair(repair, sender, awaitedKeys.isFetching)
     if (kind === 'hand-over' && handsOverAll(this.#membership)) return
-    const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
-    const result = this.#antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
-    if (result.dropped !== undefined) this.#handOverReceiver.onCountsDropped(from)
-    this.#localModeSync.onCountsMerged(from, result, nowMs)
-    if (!this.#antiEntropy.isSynced(from)) return
-    this.#ownershipTransfer.onRepaired(from)
-    this.#requestRouter.releaseHeld(nowMs)
+    const mayExceedLimits = peerMetadata.hasOtherRules(from)
+    const result = antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
+    if (result.dropped !== undefined) this.#parts.handOverReceiver.onCountsDropped(from)
+    this.#parts.localModeSync.onCountsMerged(from, result, nowMs)
+    if (!antiEntropy.isSynced(from)) return
+    this.#parts.ownershipTransfer.onRepaired(from)
+    this.#parts.requestRouter.releaseHeld(nowMs)
   }
 
   #onOwnershipTransfer(from: NodeId, transfer: OwnershipTransferMessage, nowMs: number): void {
     const membership = this.#membership
     if (!handsOverAll(membership)) this.#mergeCounts(transfer.counts, from, from, nowMs)
-    this.#ownershipTransfer.onTransfer(from, transfer, nowMs)
+    this.#parts.ownershipTransfer.onTransfer(from, transfer, nowMs)
     for (const record of transfer.members)
       if (record.id === from) membership.mergeRecord(record, nowMs)
     this.#membership.recordContact(from, nowMs)
-    this.#requestRouter.releaseHeld(nowMs)
+    this.#parts.requestRouter.releaseHeld(nowMs)
   }
 
   #onSettings(from: NodeId, { type: _, ...description }: SettingsMessage, nowMs: number): void {
-    this.#peerMetadata.setDescription(from, description)
+    const { peerMetadata, zones } = this.#parts
+    peerMetadata.setDescription(from, description)
     this.#membership.failureDetector.setInterval(from, description.gossipIntervalMs)
     this.#membership.ring.setCapacity(from, description.capacity ?? 1, nowMs)
-    this.#zones.set(from, description.zone)
-    if (this.#peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
+    zones.set(from, description.zone)
+    if (peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
   }
 
   #onLocalSync(from: NodeId, sync: LocalSyncMessage, nowMs: number): void {
     this.#membership.recordContact(from, nowMs)
     const result = this.#mergeCounts(sync.counts, from, from, nowMs)
-    this.#localModeSync.onSync(from, sync, result, nowMs)
+    this.#parts.localModeSync.onSync(from, sync, result, nowMs)
   }
 
   /**
@@ -344,7 +279,7 @@ export class MessageHandler {
       const hasJoined = known?.incarnation === incarnation && membership.hasJoined(id)
       const isNew = membership.merge(record, nowMs)
       if (id === membership.self.id && isAccusation(record, known))
-        this.#membershipSync.onAccused(from, nowMs)
+        this.#parts.membershipSync.onAccused(from, nowMs)
       // Most rumours are known already, and a large cluster has many of them.
       if (!isNew) continue
       if (known?.state === 'dead') this.#onMemberReturned(id, nowMs)
@@ -353,19 +288,21 @@ export class MessageHandler {
       newcomers.push(id)
       haveReturned &&= hasJoined
     }
-    if (newcomers.length > 0) this.#ownershipTransfer.send(newcomers, nowMs, { haveReturned })
+    if (newcomers.length > 0) this.#parts.ownershipTransfer.send(newcomers, nowMs, { haveReturned })
   }
 
   /** No node can link a member that is not allowed, so it must not own keys. */
   #mayBeMember(id: NodeId): boolean {
-    return this.#allowedPeers?.has(id) !== false && !this.#peerMetadata.placesKeysDifferently(id)
+    return (
+      this.#allowedPeers?.has(id) !== false && !this.#parts.peerMetadata.placesKeysDifferently(id)
+    )
   }
 
   /** Syncs counts with a member that was marked dead although its link was open. */
   #onMemberReturned(id: NodeId, nowMs: number): void {
     const membership = this.#membership
     const isAlive = membership.record(id)?.state !== 'dead'
-    if (isAlive && membership.isLinked(id)) this.#antiEntropy.onMemberReturned(id, nowMs)
+    if (isAlive && membership.isLinked(id)) this.#parts.antiEntropy.onMemberReturned(id, nowMs)
   }
 
   #mergeCounts(
@@ -374,10 +311,11 @@ export class MessageHandler {
     from: NodeId,
     nowMs: number,
   ): MergeResult | undefined {
+    const { peerMetadata, state, outbox } = this.#parts
     if (counts.blocks.length === 0) return undefined
-    const mayExceedLimits = this.#peerMetadata.hasOtherRules(from)
-    const result = this.#state.merge(counts, author, nowMs, mayExceedLimits)
-    this.#outbox.emit({ type: 'counts_merged', from, result })
+    const mayExceedLimits = peerMetadata.hasOtherRules(from)
+    const result = state.merge(counts, author, nowMs, mayExceedLimits)
+    outbox.emit({ type: 'counts_merged', from, result })
     return result
   }
 }

@@ -13,8 +13,7 @@ export interface ReplicaDependencies {
   readonly state: ReplicatedState
   /** Decides a check immediately and records its admission. */
   readonly decide: RequestRouterDependencies['decide']
-  /** Default: this node neither issues nor holds allotments. */
-  readonly allotments?: AllotmentHandler | undefined
+  readonly allotments: AllotmentHandler
   readonly random: Random
   /** Whether a rule has the policy `closed` or `share` at present. */
   readonly hasStrictRule: () => boolean

@@ -98,7 +98,7 @@ function createMemberParts(
   options: ReplicaOptions,
   nowMs: number,
 ) {
-  const { state, allotments, random } = dependencies
+  const { state, random } = dependencies
   const { gossipIntervalMs, forwardTimeoutMs, description } = options
   const [outbox, load] = [new Outbox(), new Load()]
   const membership = createMembership(self, dependencies, options, nowMs)
@@ -121,7 +121,6 @@ function createMemberParts(
   const membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, refusals)
   const parts = {
     ...dependencies,
-    allotments,
     outbox,
     load,
     membership,

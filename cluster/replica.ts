@@ -72,11 +72,8 @@ export class Replica {
     this.evidenceSources = parts.evidenceSources
     this.lostCopies = parts.lostCopies
     this.#peerObservers = peerObserversOf(parts)
-    this.#messageHandler = new MessageHandler({
-      ...parts,
-      allowedPeers: options.allowedPeers,
-      expel: (peer, atMs) => this.#expel(peer, atMs),
-    })
+    const expel = (peer: NodeId, atMs: number) => this.#expel(peer, atMs)
+    this.#messageHandler = new MessageHandler(parts, options.allowedPeers, expel)
   }
 
   /** Number of checks that wait for a peer's decision or for counts. */
@@ -352,7 +349,6 @@ export class Replica {
 
   #completeJoin(nowMs: number): void {
     const { membership, joinBarrier, antiEntropy, ownershipTransfer, outbox } = this.#parts
-    const { gossiper } = this.#parts
     if (membership.self.state !== 'joining') return
     // As a member of its own ring only, it would decide keys that its peers decide, too.
     if (this.refusals.isRefusedOnLinks) {
@@ -374,7 +370,7 @@ export class Replica {
       outbox.emit({ type: 'joined_alone' })
     }
     membership.setOwnState('active', nowMs)
-    gossiper.announceState(nowMs)
+    this.#parts.gossiper.announceState(nowMs)
     ownershipTransfer.awaitTransfers(nowMs)
   }
 
