@@ -8,7 +8,7 @@ import type { Turns } from './turns.ts'
  * A node that has left hands its counts over when the ring has not changed for this time. Shorter:
  * if others leave at the same time, it begins again for each of them.
  */
-export const HAND_OVER_SETTLE_MS = 50
+const HAND_OVER_SETTLE_MS = 50
 /** It waits at most this long for that, because other nodes may leave one by one until it is killed. */
 const HAND_OVER_SETTLE_MS_MAX = 200
 

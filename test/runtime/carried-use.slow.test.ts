@@ -259,7 +259,8 @@ describe.each(['day', 'd'])('after limits of its own per %s have ended', (unit) 
 
   test('only a check with a cost names the tier of a key that had none', async () => {
     const { cluster, done, use, left } = await startAfter(0, 30)
-    const find = () => done(findTiersOfKey(cluster.node(), { rule: 'api', key: 'a', cost: 0 }))
+    const check = { rule: 'api', key: 'a', cost: 0 }
+    const find = () => done(findTiersOfKey(cluster.node(), check).then(({ tiers }) => tiers))
     expect(await find()).toEqual([{ tier: 'pro', limit: 100, remaining: 70, assumed: true }])
     expect(await left(KEYS, 'free')).toEqual([0])
     expect(await left()).toEqual([70])

@@ -46,7 +46,7 @@ test('an operator who names no tier sees that of the last check', async () => {
     await cluster.check(checkOf(tier, 10))
     for (const node of cluster.nodes) {
       const found = await cluster.until(findTiersOfKey(node, { rule: 'api', key: 'a' }))
-      expect(found).toEqual([{ tier, limit, remaining, assumed: true }])
+      expect(found.tiers).toEqual([{ tier, limit, remaining, assumed: true }])
     }
   }
 })

@@ -6,7 +6,7 @@ import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import { conditionOf, isSafeToForget, seesSplit } from '../overview/member-condition.ts'
 import { checkKeyring } from './keyring-check.ts'
 import { checkOvershoot } from './overshoot-check.ts'
-import { checkCapacities, checkRegions } from './region-checks.ts'
+import { checkCapacities, checkRegions, namesOf } from './region-checks.ts'
 
 /**
  * Health checks of a node and its cluster. Each is a function of the status that the node reports.
@@ -452,10 +452,6 @@ function otherMembers(members: readonly MemberReport[]): MemberReport[] {
 
 function isInRing({ state }: MemberReport): boolean {
   return state === 'active' || state === 'suspect'
-}
-
-function namesOf(members: readonly MemberReport[]): string {
-  return members.map(({ name }) => name).join(', ')
 }
 
 function elapsedText(ms: number | null): string {

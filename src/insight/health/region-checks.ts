@@ -50,6 +50,6 @@ function describedMembers(members: readonly MemberReport[]): MemberReport[] {
   })
 }
 
-function namesOf(members: readonly MemberReport[]): string {
+export function namesOf(members: readonly MemberReport[]): string {
   return members.map(({ name }) => name).join(', ')
 }

@@ -41,7 +41,7 @@ export async function findLimitsOfKey(
   const isTierNamed =
     book.tierOf(rule) !== undefined && book.possibleTiers(rule, descriptor).length === 0
   if (isTierNamed || (tier ?? limits) !== undefined) return { tiers: [], tier }
-  const { tiers, isKnown } = await searchTiers(node, check)
+  const { tiers, isKnown } = await findTiersOfKey(node, check)
   const found = { tiers, tier: tiers[0]?.tier }
   if (isKnown) return found
   const last = await node.checks.lastLimits.find(rule, key)
@@ -98,13 +98,9 @@ async function useInEachTier(
  * If the tiers count together, that of its last check is assumed, or else the default.
  *
  * It asks the owner in each tier, because in a large cluster this node lacks most counts.
+ * `isKnown` says whether a verdict by the first tier follows from checks of the key.
  */
-export async function findTiersOfKey(node: AskedNode, check: RuleCheck): Promise<TierOfKey[]> {
-  return (await searchTiers(node, check)).tiers
-}
-
-/** `isKnown`: whether a verdict by the first tier follows from checks of the key. */
-async function searchTiers(node: AskedNode, check: RuleCheck) {
+export async function findTiersOfKey(node: AskedNode, check: RuleCheck) {
   const { book } = node.status
   const possible = book.possibleTiers(check.rule, check.descriptor)
   const last =

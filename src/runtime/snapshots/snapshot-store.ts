@@ -8,7 +8,7 @@ import {
   SnapshotReader,
   SnapshotWriter,
 } from '../../../cluster/wire/snapshot.ts'
-import { FILE_PROBLEMS } from '../../base/data-file.ts'
+import { FILE_PROBLEMS, messageOf } from '../../base/data-file.ts'
 import { Pacer } from '../../base/pacer.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import { selectPersistedRules } from '../../core/limiter/tables/persisted-rules.ts'
@@ -74,7 +74,7 @@ export class SnapshotStore {
     try {
       if (!(await file.read((chunk) => reader.addChunk(chunk)))) return
     } catch (error) {
-      await this.#setAside('unreadable', errorMessage(error))
+      await this.#setAside('unreadable', messageOf(error))
       return
     }
     const { retentionMs } = selectPersistedRules(this.#limiter.tables)
@@ -134,7 +134,7 @@ export class SnapshotStore {
     try {
       await file.replace(body, () => writer.header())
     } catch (error) {
-      this.#reportWriteFailure(errorMessage(error))
+      this.#reportWriteFailure(messageOf(error))
       return
     }
     this.#metrics.snapshots.countResult('written')
@@ -197,8 +197,4 @@ const LOAD_ERROR_DETAILS: Readonly<Record<SnapshotLoadError, string>> = {
     'it was written with another secret or cluster name; start with these to use it. A key with other line ends, or without its last one, is another secret',
   future: 'its time is in the future; correct the clock and start again',
   stale: 'it is so old that all its counts have expired; no action is needed',
-}
-
-function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }
