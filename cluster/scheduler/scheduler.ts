@@ -141,7 +141,9 @@ export class Scheduler {
     const { load, budget } = this.#node
     // The time counts from the end of this turn: under a CPU limit, the turn after a step is long by itself.
     this.#yieldEndMs ??= startMs + this.#yieldMs
-    budget.isYielding = load.isAccepting && startMs < this.#yieldEndMs
+    // A step of frames alone would begin the next wait, so the jobs of the tick would never have their turn.
+    const awaitsTick = !this.#isTickDue && budget.isInUse && startMs >= budget.nextStepMs
+    budget.isYielding = load.isAccepting && (startMs < this.#yieldEndMs || awaitsTick)
     if (!budget.isYielding) this.#deliverStep(startMs)
     if (this.#isTickDue) this.#tick()
     if (budget.isYielding) return

@@ -116,6 +116,22 @@ test('connections do not stop the steps', () => {
   expect(workWhileAccepting(100).steps).toBeGreaterThanOrEqual(10)
 })
 
+test('while clients connect, waiting frames do not take every step from the jobs of the tick', () => {
+  const { node, scheduler, done, endTurn } = slowNode()
+  for (let count = 0; count < 100; count++) scheduler.onFrame(n1, REPAIR)
+  let tickedMs = 0
+  while (node.nowMs < 2_000) {
+    node.nowMs += 1
+    scheduler.onAccepted()
+    const isTickDue = node.nowMs >= tickedMs + 10
+    if (isTickDue) scheduler.onTickDue()
+    endTurn()
+    if (isTickDue) tickedMs = node.nowMs
+  }
+  expect(done.filter((one) => one === 'rows').length).toBeGreaterThanOrEqual(10)
+  expect(done.filter((one) => one === 'n1 repair').length).toBeGreaterThanOrEqual(20)
+})
+
 test('the long turn after a step does not use up the time of the connections', () => {
   expect(workWhileAccepting(1, 500).steps).toBe(1)
 })
