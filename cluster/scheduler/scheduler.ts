@@ -60,6 +60,7 @@ export interface ScheduledNode {
  *
  * Steps of both kinds yield to clients that are connecting. Node.js accepts one connection in each turn, and a
  * client that gets a late answer opens further ones. With a step in each turn, these would all time out.
+ * A node that joins, takes keys over or leaves does not yield, because that work has a deadline.
  */
 export class Scheduler {
   readonly #node: ScheduledNode
@@ -138,12 +139,13 @@ export class Scheduler {
   }
 
   #work(startMs: number): void {
-    const { load, budget } = this.#node
+    const { load, budget, needsAllMessages } = this.#node
     // The time counts from the end of this turn: under a CPU limit, the turn after a step is long by itself.
     this.#yieldEndMs ??= startMs + this.#yieldMs
     // A step of frames alone would begin the next wait, so the jobs of the tick would never have their turn.
     const awaitsTick = !this.#isTickDue && budget.isInUse && startMs >= budget.nextStepMs
-    budget.isYielding = load.isAccepting && (startMs < this.#yieldEndMs || awaitsTick)
+    const mayYield = load.isAccepting && !needsAllMessages
+    budget.isYielding = mayYield && (startMs < this.#yieldEndMs || awaitsTick)
     if (!budget.isYielding) this.#deliverStep(startMs)
     if (this.#isTickDue) this.#tick()
     if (budget.isYielding) return

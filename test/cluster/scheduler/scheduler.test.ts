@@ -112,6 +112,18 @@ test('waiting connections are accepted without a step for each, and the ticks go
   expect(workWhileAccepting(1)).toEqual({ frames: 2, steps: 1, ticks: 40 })
 })
 
+test('a node that leaves does not yield, because it may be killed soon', () => {
+  const { node, scheduler, done, endTurn } = slowNode()
+  node.needsAllMessages = true
+  for (let turn = 0; turn < 10; turn++) {
+    node.nowMs += 10
+    scheduler.onAccepted()
+    scheduler.onTickDue()
+    endTurn()
+  }
+  expect(done.filter((one) => one === 'rows')).toHaveLength(10)
+})
+
 test('connections do not stop the steps', () => {
   expect(workWhileAccepting(100).steps).toBeGreaterThanOrEqual(10)
 })
