@@ -13,6 +13,7 @@ import { heldEvents } from '../model/held-events.ts'
 import { countsOfActor, type HeldKey, storeOf, type TableCounts } from '../model/key-sample.ts'
 import { isDraining, opensOnFirstHit, ROUNDING, ratePerMs } from '../model/meter.ts'
 import { currentActorOf, type ReferenceKey } from '../model/reference-model.ts'
+import { uncountedReports } from '../model/uncounted-reports.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /**
@@ -89,7 +90,7 @@ function mayBeEstimated(
 /**
  * Invariant 6 for the same bucket: between two samples its level rises at most by what the node has
  * admitted and learnt meanwhile, under these limits or others, however often it received the same
- * counts, plus penalties, whether or not they are in counts.
+ * counts, plus penalties, whether or not they are in counts, and reports for which the counts have no room.
  *
  * A node that joins can get the bucket of the former owner after it has begun to decide the key. So the
  * rise counts from the highest level that any node had for the key.
@@ -177,6 +178,8 @@ interface BucketSample {
    * the bucket holds more than was admitted.
    */
   readonly hasPartitionMultiplier: boolean
+  /** See `uncountedReports`. */
+  readonly uncounted: readonly number[]
 }
 
 /** Undefined unless the node is the acting owner. */
@@ -194,8 +197,10 @@ function bucketOf(
   const level = store.level(row, held.limitIndex, held.nowMs) / held.limit.tokenUnits
   const isWhole = node.replica.membership.unreachable(held.nowMs).size === 0
   const hasPartitionMultiplier = !isWhole || store.table.hasFlag(row, PARTITION_MULTIPLIED)
-  const { incarnation } = currentActorOf(world, held.node)
-  return { key, heldKey: held, incarnation, level, hasPartitionMultiplier }
+  const self = currentActorOf(world, held.node)
+  const { incarnation } = self
+  const uncounted = uncountedReports(key, self, held)
+  return { key, heldKey: held, incarnation, level, hasPartitionMultiplier, uncounted }
 }
 
 function isSameBucket(then: BucketSample, now: BucketSample): boolean {
@@ -222,7 +227,7 @@ function unexplainedRise(then: BucketSample, now: BucketSample): number {
     ? (now.heldKey.nowMs - then.heldKey.nowMs) * ratePerMs(policy)
     : 0
   const received = receivedTokens(then.heldKey, now.heldKey) + expiredTokens(then, now)
-  const explained = received + penaltiesBetween(then, now)
+  const explained = received + penaltiesBetween(then, now) + uncountedBetween(then, now)
   return now.level - Math.max(0, then.level - drained) - explained
 }
 
@@ -277,6 +282,11 @@ function penaltiesBetween(then: BucketSample, now: BucketSample): number {
     if (actor.penalties.has(at)) tokens += actor.costs[at] as number
   }
   return tokens
+}
+
+function uncountedBetween(then: BucketSample, now: BucketSample): number {
+  const known = then.uncounted.slice(now.heldKey.oldestSlice - then.heldKey.oldestSlice)
+  return now.uncounted.reduce((sum, tokens, slice) => sum + tokens - (known[slice] ?? 0), 0)
 }
 
 /** The maximum debt that a bucket keeps, in tokens. */

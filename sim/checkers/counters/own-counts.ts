@@ -7,6 +7,7 @@ import {
   type ReferenceKey,
   tokensBySlice,
 } from '../model/reference-model.ts'
+import { uncountedReports } from '../model/uncounted-reports.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
 /**
@@ -20,7 +21,7 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * - A node whose table has been full is not checked, because evicted keys start again from zero.
  * - A slow node is not checked, because it reports its decisions later than it makes them.
  * - A node may count less of a penalty. The part that honest counts cannot contain is a debt that
- *   only the node knows.
+ *   only the node knows. The same holds for reports, once the counts of their slice are full.
  * - Refunds are compared in all slices together, and must not exceed the requested ones. A node
  *   writes them into the slices where they cancel most reliably, and writes fewer if less was in
  *   use.
@@ -67,18 +68,20 @@ function wrongAdmissions(
   timeline: FaultTimeline,
   key: ReferenceKey,
   self: Actor,
-  { limit, oldestSlice, newestSlice, node, counts, limitIndex }: HeldKey,
+  held: HeldKey,
 ): string[] {
+  const { limit, oldestSlice, newestSlice, node, counts, limitIndex } = held
   const actorCounts = countsOfActor(counts, self)
   const actor = key.actor(self)
   const admittedBySlice = tokensBySlice(actor, limit, oldestSlice, newestSlice)
   const penalties = penaltiesBySlice(actor, limit, oldestSlice, newestSlice)
+  const uncounted = uncountedReports(key, self, held)
   for (let slice = 0; slice <= newestSlice - oldestSlice; slice++) {
     const counted = actorCounts?.tokens[slice] ?? 0
     const admitted = admittedBySlice[slice] ?? 0
     const isComplete = !key.mayCountElsewhere
-    if (counted <= admitted && (!isComplete || counted >= admitted - (penalties[slice] ?? 0)))
-      continue
+    const least = admitted - Math.max(penalties[slice] ?? 0, uncounted[slice] ?? 0)
+    if (counted <= admitted && (!isComplete || counted >= least)) continue
     if (counted > admitted && timeline.hasLostLinkIn(node, limit, oldestSlice + slice)) continue
     return [
       `${node} counts ${counted} of ${key.name} in slice ${oldestSlice + slice} (limit ${limitIndex}), but admitted ${admitted}`,

@@ -1,11 +1,20 @@
+import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { bucketSafety } from '../../../sim/checkers/counters/acting-owner-bucket.ts'
+import {
+  bucketSafety,
+  bucketTightness,
+} from '../../../sim/checkers/counters/acting-owner-bucket.ts'
 import { foldTightness } from '../../../sim/checkers/counters/fold-bounds.ts'
 import { foldDeterminism } from '../../../sim/checkers/counters/fold-determinism.ts'
 import { mergeLaws } from '../../../sim/checkers/counters/merge-laws.ts'
+import { ownCounts } from '../../../sim/checkers/counters/own-counts.ts'
+import type { Oracle } from '../../../sim/checkers/oracle.ts'
+import { readExperiment } from '../../../sim/command/experiment-file.ts'
+import { runExperiment } from '../../../sim/engine/run-experiment.ts'
 import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import type { Limit } from '../../../src/core/limiter/limit.ts'
 import { Limiter } from '../../../src/core/limiter/limiter.ts'
+import { DEBT_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
 import { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { CHECK, stage } from './stage.ts'
@@ -21,6 +30,11 @@ function changeFold(change: (units: number) => number): void {
   ) {
     return change(replicatedLevel.apply(this, args))
   })
+}
+
+function firstViolation(regression: string, oracle: Oracle): string | undefined {
+  const file = fileURLToPath(new URL(`../regressions/${regression}.json`, import.meta.url))
+  return runExperiment(readExperiment(file), [oracle]).violations[0]?.what
 }
 
 describe('the merge oracle (3)', () => {
@@ -91,3 +105,38 @@ test.each<[string, readonly Adjustment[], number, boolean]>([
     expect(scene.found.length > 0).toBe(isReported)
   },
 )
+
+describe('while reports fill the counts of a slice', () => {
+  test('a count that stays below the maximum is a violation (10)', () => {
+    expect(firstViolation('10-1884', ownCounts)).toBeUndefined()
+    const { raiseCount } = KeyStore.prototype
+    vi.spyOn(KeyStore.prototype, 'raiseCount').mockImplementation(function (
+      this: KeyStore,
+      row,
+      index,
+      slice,
+      count,
+      nowMs,
+    ) {
+      const isLastActor = this.table.actor(row) === DEBT_ACTORS.at(-1)
+      return raiseCount.call(this, row, index, slice, isLastActor ? 1 : count, nowMs)
+    })
+    expect(firstViolation('10-1884', ownCounts)).toMatch(/counts 7 .* but admitted 9/)
+  })
+
+  test('a bucket that rises by more than the reports is a violation (6)', () => {
+    expect(firstViolation('10-1884', bucketTightness)).toBeUndefined()
+    const { setLevel } = KeyStore.prototype
+    vi.spyOn(KeyStore.prototype, 'setLevel').mockImplementation(function (
+      this: KeyStore,
+      row,
+      index,
+      units,
+      nowMs,
+    ) {
+      const { tokenUnits } = this.limits[index] as Limit
+      setLevel.call(this, row, index, units > 6 * tokenUnits ? units + tokenUnits : units, nowMs)
+    })
+    expect(firstViolation('10-1884', bucketTightness)).toMatch(/raised its bucket/)
+  })
+})
