@@ -20,9 +20,7 @@ export const monotonicCounts: Oracle = {
         if (key !== undefined && key === previousKey) {
           for (const then of previous) {
             if (startCounts.get(then.node) !== world.startCount(then.node)) continue
-            const now = held.find(
-              ({ node, limitIndex }) => node === then.node && limitIndex === then.limitIndex,
-            )
+            const now = held.find((other) => other.node === then.node && isSameLimit(then, other))
             judges(now !== undefined)
             const what = now === undefined ? undefined : decreasedCount(then, now)
             if (what !== undefined) report(`${what} of ${key.name}`)
@@ -34,6 +32,13 @@ export const monotonicCounts: Oracle = {
       },
     }
   },
+}
+
+/** If limits change places, their counts move with them. */
+function isSameLimit(then: HeldKey, now: HeldKey): boolean {
+  const positions = then.roles.map((role) => now.roles.indexOf(role))
+  const movedTo = positions.includes(-1) ? undefined : positions[then.limitIndex]
+  return now.limitIndex === (movedTo ?? then.limitIndex)
 }
 
 function slicingOf({ tableLimits }: HeldKey): string {

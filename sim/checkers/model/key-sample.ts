@@ -49,6 +49,8 @@ export interface HeldKey extends TableCounts {
   readonly horizonTokens: number
   /** All limits of the table. A rule with other slices has another table of the same name. */
   readonly tableLimits: readonly Limit[]
+  /** What each limit of the table counts, as the node labels it. Empty if the slices tell them apart. */
+  readonly roles: readonly string[]
   /** The time of the sample, by the node's clock. */
   readonly nowMs: number
   /** What the key has used under other limits. */
@@ -176,6 +178,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
     limiter.rule(key.rule)?.rule.local === true &&
     store.tableName === key.rule &&
     key.policies.every((policy) => hasSlots([policy]))
+  const { roles = [] } = row === NO_ROW ? store : store.ofKey(row)
   return key.policies.map(({ burst }, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
     const counters = store.counters[limitIndex] as SlicedCounters
@@ -194,6 +197,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       limitIndex,
       horizonTokens: isLocal ? 2 * burst : burst,
       tableLimits: store.limits,
+      roles: roles.map(({ kind, rank }, at) => `${store.limits[at]?.sliceMs} ${kind} ${rank}`),
       nowMs,
       ...tableCounts(limiter, key, { store, row }, limitIndex, nowMs),
       elsewhere,

@@ -7,6 +7,7 @@ import {
 import { foldTightness } from '../../../sim/checkers/counters/fold-bounds.ts'
 import { foldDeterminism } from '../../../sim/checkers/counters/fold-determinism.ts'
 import { mergeLaws } from '../../../sim/checkers/counters/merge-laws.ts'
+import { monotonicCounts } from '../../../sim/checkers/counters/monotonic-counts.ts'
 import { ownCounts } from '../../../sim/checkers/counters/own-counts.ts'
 import type { Oracle } from '../../../sim/checkers/oracle.ts'
 import { readExperiment } from '../../../sim/command/experiment-file.ts'
@@ -16,6 +17,7 @@ import type { Limit } from '../../../src/core/limiter/limit.ts'
 import { Limiter } from '../../../src/core/limiter/limiter.ts'
 import { DEBT_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
 import { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
+import { inOrder } from '../../../src/core/limiter/tables/limit-roles.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { CHECK, stage } from './stage.ts'
 
@@ -139,4 +141,15 @@ describe('while reports fill the counts of a slice', () => {
     })
     expect(firstViolation('10-1884', bucketTightness)).toMatch(/raised its bucket/)
   })
+})
+
+test('limits that change places without their counts are a violation (9)', () => {
+  expect(firstViolation('9-2368', monotonicCounts)).toBeUndefined()
+  vi.spyOn(KeyStore.prototype, 'reorderLimits').mockImplementation(function (
+    this: KeyStore,
+    order,
+  ) {
+    this.changeLimits(inOrder(this.limits, order))
+  })
+  expect(firstViolation('9-2368', monotonicCounts)).toMatch(/holds 1 .* after 3/)
 })
