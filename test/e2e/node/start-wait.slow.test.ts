@@ -238,6 +238,10 @@ describe('a node that cannot join', () => {
   /** Takes 4 tokens of each key, and says so. */
   async function limitsAlone(sidecar: Sidecar): Promise<void> {
     expect(await statusOf(`${sidecar.probes}/startupz`)).toBe(200)
+    // Until it has given up on its seeds, a joiner answers as a fallback.
+    await expect
+      .poll(async () => (await check(sidecar, 'probe', 0)).consistency, { timeout: PATIENCE_MS })
+      .toBe('partitioned')
     for (const key of KEYS) {
       const answer = await check(sidecar, key, 4)
       expect(answer).toMatchObject({ allowed: true, remaining: 6, consistency: 'partitioned' })
