@@ -57,7 +57,7 @@ export const GROSS_ERRORS: readonly GrossError[] = [
     if (debits.some((row) => ![SELF, ELSEWHERE].includes(this.table.actor(row)))) {
       for (const row of [...debits, ...credits]) {
         this.#memory.actors.retain(this.table.actor(row))
-        this.#clearCounts(row, nowMs)
+        clearRow(this, row, nowMs)
       }
     }
   }
