@@ -12,8 +12,8 @@ export function pushedCounts(counts: Counts): RepairMessage {
  * - `answer`: the counts that differ from a digest of the receiver.
  * - `copies`: any other counts of a node that stays. These are requested buckets, drain copies, displaced keys,
  *   corrections after a restore and carried usage. Without counts, it is a sign of progress for a joiner.
- * - `hand-over`: all of these from a node that has left, and also its hand-over and its late counts. A receiver
- *   that has left, too, may skip them, because the sender makes sure that nodes which stay get them.
+ * - `hand-over`: counts from a node that has left, unless they answer a digest. If the receiver has also left,
+ *   it may ignore them, because the sender gives the same counts to nodes that stay.
  * - `maybe-fetched`: it looks like `hand-over`, but may answer a `key-request` for which a check waits.
  */
 export function kindOfRepair(

@@ -14,8 +14,9 @@ export interface Survey {
   readonly view: number
   /** This node is the first. */
   readonly members: readonly NodeReport<MemberState>[]
-  /** The earliest of these times among the members: see `MemberState`. */
+  /** The earliest `MemberState.firstStartMs` that any member reports. */
   readonly firstStartMs: number
+  /** The earliest `MemberState.sinceMs` that any member reports. */
   readonly sinceMs: number
 }
 

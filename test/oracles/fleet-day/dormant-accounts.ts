@@ -1,7 +1,7 @@
 import type { Simulation } from '../../../sim/engine/simulation.ts'
 import { PLAN, QUOTA } from './accounts.ts'
 
-/** So many accounts begin in each of these intervals. */
+/** The accounts send their first checks in batches: `BATCH` accounts every `BATCH_MS`. */
 const [BATCH, BATCH_MS] = [100, 100]
 
 /**
