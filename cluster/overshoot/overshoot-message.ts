@@ -15,8 +15,8 @@ export interface AdmissionReport extends KeyRef {
  *
  * - `reporting`: it still holds tokens that it has admitted before the change.
  * - `settled`: it holds none of them.
- * - `permitting`: all members are settled, and the receiver has the sender's whole list. So the members
- *   may divide a total anew.
+ * - `permitting`: all members are settled, and the receiver has the sender's whole list. So a receiver with
+ *   release 0.7.0 may divide a total anew.
  * - `left`: it books no further report.
  */
 export const OVERSHOOT_STAGES = ['reporting', 'settled', 'permitting', 'left'] as const
@@ -109,4 +109,9 @@ export interface OvershootSyncMessage {
   readonly rumours?: readonly NearRumour[] | undefined
   readonly histories?: readonly BucketHistory[] | undefined
   readonly usedUpKeys?: readonly UsedUpKey[] | undefined
+
+  /** Whether all members have made room for the sender in their totals. Absent in release 0.7.0. */
+  readonly hasSeat?: boolean | undefined
+  /** Whether the sender holds no more of any key than its part under `terms`, and knows no node that is leaving. */
+  readonly hasMadeRoom?: boolean | undefined
 }

@@ -43,16 +43,19 @@ export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
   const { extent, busyKeys = [], rumours = [], histories = [], usedUpKeys = [] } = message
   if (extent === undefined) return fields
   fields.push(LIST_EXTENTS.indexOf(extent))
-  if (busyKeys.length + rumours.length + histories.length + usedUpKeys.length === 0) return fields
+  const { hasSeat, hasMadeRoom = false } = message
+  const items = busyKeys.length + rumours.length + histories.length + usedUpKeys.length
+  if (items === 0 && hasSeat === undefined) return fields
   fields.push(
     busyKeys.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]),
     rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
     histories.flatMap(encodeHistory),
   )
-  if (usedUpKeys.length > 0)
+  if (usedUpKeys.length > 0 || hasSeat !== undefined)
     fields.push(
       usedUpKeys.flatMap(({ id, limitsId, limit, forMs }) => [id, limitsId, limit, forMs]),
     )
+  if (hasSeat !== undefined) fields.push(hasSeat, hasMadeRoom)
   return fields
 }
 
@@ -78,6 +81,8 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
     rumours: frame.optional((rest) => rest.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)),
     histories: frame.optional((rest) => rest.tuples(FRAME_HISTORIES_MAX, decodeHistory)),
     usedUpKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeUsedUpKey)),
+    hasSeat: frame.optional((rest) => rest.boolean()),
+    hasMadeRoom: frame.optional((rest) => rest.boolean()),
   }
 }
 

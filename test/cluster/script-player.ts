@@ -204,7 +204,7 @@ function describeSync(message: OvershootSyncMessage): string[] {
   const { stage, reports, acknowledgedId, returnedIds, nearKeys, busyKeys = [] } = message
   const near = nearKeys.length - busyKeys.length
   return [
-    stage,
+    message.hasSeat ? stage : `${stage}; no seat`,
     ...reports.map(({ id, cost }) => `report ${id} of cost ${cost}`),
     ...(acknowledgedId > 0 ? [`acknowledges ${acknowledgedId}`] : []),
     ...returnedIds.map((id) => `returns ${id}`),

@@ -7,7 +7,13 @@ import { edited, planted } from './defect.ts'
 import { recordedTrial, withTable } from './docs-table.ts'
 import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
-import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
+import {
+  NUMBERS_RUN,
+  OVERSHOOT_RUN,
+  OVERSHOOT_SWARMS,
+  PER_NODE_RUN,
+  TOTALS_RUN,
+} from './overshoot.ts'
 import { rowOf } from './report.ts'
 
 const read = (path: string) => readFileSync(join(process.cwd(), path), 'utf8')
@@ -33,6 +39,7 @@ describe('every defect', () => {
       OVERSHOOT_RUN,
       PER_NODE_RUN,
       NUMBERS_RUN,
+      TOTALS_RUN,
       ...Object.values(OVERSHOOT_SWARMS),
     ]
     const names = [...SCENARIOS.map(({ name }) => name), ...saved, ...runs]

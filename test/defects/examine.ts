@@ -13,9 +13,16 @@ import { playLargeTables } from '../oracles/fleet-day/large-tables.ts'
 import { scarcityOf } from '../oracles/fleet-day/scarcity.ts'
 import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
+import { playTotals } from '../oracles/overshoot/totals.ts'
 import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
-import { NUMBERS_RUN, OVERSHOOT_RUN, OVERSHOOT_SWARMS, PER_NODE_RUN } from './overshoot.ts'
+import {
+  NUMBERS_RUN,
+  OVERSHOOT_RUN,
+  OVERSHOOT_SWARMS,
+  PER_NODE_RUN,
+  TOTALS_RUN,
+} from './overshoot.ts'
 
 /** One experiment, identified by name and seed. Each tested build creates it again. */
 export interface Trial {
@@ -46,6 +53,7 @@ function play({ name, seed }: Trial): readonly Violation[] {
   if (name === LARGE_TABLES) return playLargeTables(seed)
   if (name === OVERSHOOT_RUN) return playOvershoot(seed, 2 * NODES_MAX).violations
   if (name === PER_NODE_RUN) return playOvershoot(seed, 3 * NODES_MAX, true).violations
+  if (name === TOTALS_RUN) return playTotals(seed, 2 * NODES_MAX).violations
   if (name === NUMBERS_RUN) return playNumbers(seed).violations
   const { experiment, bound } = experimentOf(name, seed)
   return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations

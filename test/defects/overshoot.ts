@@ -7,6 +7,9 @@ export const OVERSHOOT_RUN = 'overshoot'
 export const PER_NODE_RUN = 'overshoot for each node'
 export const NUMBERS_RUN = 'numbers'
 
+/** A run that attacks the division of a total while pods come and go. */
+export const TOTALS_RUN = 'totals'
+
 /** The experiments of the swarm that have `overshoot` and one fault. */
 export const OVERSHOOT_SWARMS = {
   kill: 'swarm with a kill',
@@ -22,11 +25,29 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/caps.ts',
-        find: 'Math.floor((total + rank) / holders)',
-        replace: 'Math.ceil(total / holders)',
+        find: 'Math.ceil((total - rank) / others)',
+        replace: 'Math.ceil(total / others)',
       },
     ],
     scenarios: [OVERSHOOT_RUN],
+  },
+  {
+    name: 'seat-taken-early',
+    breaks: 'a new pod takes its part of a total while others still hold larger ones',
+    edits: [
+      {
+        file: 'src/core/node/overshoot/overshoot-sync.ts',
+        find: '!this.#reports.awaitsAny(isExcess)',
+        replace: 'true',
+      },
+    ],
+    scenarios: [TOTALS_RUN],
+  },
+  {
+    name: 'owner-needs-no-seat',
+    breaks: 'a former owner takes a part of its former keys before the others have made room',
+    edits: [{ file: 'src/core/node/overshoot/seat.ts', find: '!hasSeat || ', replace: '' }],
+    scenarios: [TOTALS_RUN],
   },
   {
     name: 'near-keys-not-scanned',
@@ -180,7 +201,7 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/caps.ts',
-        find: 'perNode * epochs.othersMaxSince(listEpoch) <= total',
+        find: 'perNode * others <= total',
         replace: 'Number.isFinite(perNode)',
       },
     ],

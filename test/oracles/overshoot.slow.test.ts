@@ -3,6 +3,7 @@ import { mainCases } from '../support/main-cases.ts'
 import { playNumbers } from './overshoot/numbers.ts'
 import { playOvershoot } from './overshoot/play.ts'
 import { ScalingFleet } from './overshoot/scaling.ts'
+import { playTotals } from './overshoot/totals.ts'
 
 test.each(mainCases(2, [1, 3, 10, 13, 17, 19]))(
   'greedy customers get exactly the overshoot, and each token counts once: seed %i',
@@ -47,9 +48,23 @@ test.each(Array.from({ length: 16 }, (_, seed) => seed))(
   },
 )
 
-test('few checks wait in a deployment, and none within the limit is refused', () => {
-  const scaling = new ScalingFleet(12, { tokens: 1, isPerNode: true })
-  const { waited, refused } = scaling.during((fleet) => fleet.deploy(2))
-  expect(waited).toBeLessThan(0.2)
-  expect(refused).toBe(0)
-}, 120_000)
+test.each(mainCases(2, [1, 4, 6, 7]))(
+  'the parts of a total never add up to more while pods come and go: seed %i',
+  (seed) => {
+    const { steps, violations, keysAtBound } = playTotals(seed, 14)
+    expect(violations, steps.join('; ')).toEqual([])
+    expect(keysAtBound).toBeGreaterThan(20)
+  },
+  120_000,
+)
+
+test.each([{ tokens: 1, isPerNode: true }, { tokens: 15 }] as const)(
+  'with %j, few checks wait in a deployment, and none within the limit is refused',
+  (overshoot) => {
+    const scaling = new ScalingFleet(12, overshoot)
+    const { waited, refused } = scaling.during((fleet) => fleet.deploy(2))
+    expect(waited).toBeLessThan(0.2)
+    expect(refused).toBe(0)
+  },
+  120_000,
+)

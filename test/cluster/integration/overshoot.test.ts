@@ -243,7 +243,7 @@ test('a list of near keys may need several frames', () => {
   expect(cluster.check(n2, { key: cluster.keyOwnedBy(n1) }).decidedBy).toBe('at_once')
 })
 
-test('owners decide while one node lacks the setting', () => {
+test('a node admits at once as soon as it and the owner have the setting', () => {
   const { cluster, check } = start()
   for (const id of [n1, n2, n3])
     cluster.node(id).changeRules([{ name: 'demo', limits: [QUOTA] }], cluster.nowMs)
@@ -253,7 +253,7 @@ test('owners decide while one node lacks the setting', () => {
     cluster.advance(AGREEMENT_MS)
     return check(n2).decidedBy
   })
-  expect(deciders).toEqual(['owner', 'owner', 'at_once'])
+  expect(deciders).toEqual(['owner', 'at_once', 'at_once'])
 })
 
 test('the answers of one node count down, also across those of the owner', () => {

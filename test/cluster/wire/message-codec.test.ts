@@ -200,7 +200,7 @@ describe('invalid bytes', () => {
 })
 
 /** No message has as many fields. */
-const FIELDS_MAX = 21
+const FIELDS_MAX = 23
 
 /** Values that no correct peer writes into any field. */
 const invalidValues: readonly unknown[] = [

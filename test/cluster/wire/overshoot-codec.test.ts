@@ -56,6 +56,8 @@ const LARGEST = {
     pauses,
   }),
   usedUpKeys: [{ id: LARGE, limitsId: WORD, limit: 2, forMs: LARGE + 3 }],
+  hasSeat: true,
+  hasMadeRoom: false,
 } satisfies OvershootSyncMessage
 
 test('the largest message of `overshoot` fits into a frame, and arrives unchanged', () => {

@@ -7,6 +7,7 @@ import { drawOvershoot, type PlayedDay, playDay } from '../../oracles/fleet-day/
 import { drawScarcity, type Scarcity } from '../../oracles/fleet-day/scarcity.ts'
 import { playNumbers } from '../../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../../oracles/overshoot/play.ts'
+import { playTotals } from '../../oracles/overshoot/totals.ts'
 import { drawsLargeCluster, type Oracle, type Outcome } from '../oracle.ts'
 import { bySimplifying } from './attempt.ts'
 
@@ -56,9 +57,10 @@ export const FLEET_DAY: Oracle<Day> = {
     return scarcity ? { ...day, podsMax: SCARCE_PODS_MAX, scarcity } : day
   },
 }
-export const OVERSHOOT = fleetOracle((seed, podsMax) =>
-  seed % 3 === 0 ? playNumbers(seed) : playOvershoot(seed, podsMax, seed % 3 === 1),
-)
+export const OVERSHOOT = fleetOracle((seed, podsMax) => {
+  if (seed % 5 === 0) return playTotals(seed, podsMax)
+  return seed % 3 === 0 ? playNumbers(seed) : playOvershoot(seed, podsMax, seed % 3 === 1)
+})
 
 /** A run draws its own size. Most have more than 8 pods at some time. */
 function fleetOracle(

@@ -1,13 +1,14 @@
 import { Placement } from '../../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { Place } from './caps.ts'
 
-/** The time between two changes of the members or the rules, as one node sees them. */
+/** The time between two changes of the members, the rules or this node's place, as this node sees them. */
 interface Epoch {
   /** Fingerprint of the members and the rules. */
   readonly terms: number
   endMs: number
-  /** The most other nodes that there have been in this epoch or since. */
-  othersMax: number
+  /** The most other nodes and the most seniors that there have been in this epoch or since. */
+  worstPlace: Place
   /** Its ring, if it has ended because members have left the ring. */
   ringBeforeLeave: Placement | undefined
 }
@@ -41,7 +42,7 @@ export class Epochs {
   }
 
   /** Returns the members that have left the ring. Other rules end all earlier permissions. */
-  begin(ring: Placement, rules: number, others: number, nowMs: number): readonly NodeId[] {
+  begin(ring: Placement, rules: number, place: Place, nowMs: number): readonly NodeId[] {
     const members = new Set(ring.members)
     const left = this.#ring.members.filter((id) => !members.has(id))
     const last = this.#epochs.at(-1)
@@ -52,8 +53,8 @@ export class Epochs {
     this.#drop(rules === this.#rules ? this.#epochs.length - EPOCHS_MAX : this.#epochs.length)
     const terms = (ring.view + rules) >>> 0
     const endMs = Number.POSITIVE_INFINITY
-    this.#epochs.push({ terms, endMs, othersMax: 0, ringBeforeLeave: undefined })
-    for (const epoch of this.#epochs) epoch.othersMax = Math.max(epoch.othersMax, others)
+    for (const epoch of this.#epochs) epoch.worstPlace = worseOf(epoch.worstPlace, place)
+    this.#epochs.push({ terms, endMs, worstPlace: place, ringBeforeLeave: undefined })
     if (members.size > this.#ring.members.length - left.length) this.lastJoin = this.present
     this.#ring = ring
     this.#rules = rules
@@ -91,7 +92,12 @@ export class Epochs {
     return undefined
   }
 
-  othersMaxSince(epoch: number): number {
-    return this.#epochs[epoch - this.#first]?.othersMax ?? Number.POSITIVE_INFINITY
+  /** Undefined if the epoch is forgotten. */
+  worstPlaceSince(epoch: number): Place | undefined {
+    return this.#epochs[epoch - this.#first]?.worstPlace
   }
+}
+
+function worseOf(a: Place, b: Place): Place {
+  return { others: Math.max(a.others, b.others), seniors: Math.max(a.seniors, b.seniors) }
 }

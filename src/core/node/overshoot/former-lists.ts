@@ -3,7 +3,10 @@ import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { OvershootPeer } from './overshoot-peer.ts'
 
 /** What a node needs from an owner to admit its keys at once. */
-export type Permission = Pick<OvershootPeer, 'listings' | 'listEpoch' | 'agreedEpoch' | 'heardMs'>
+export type Permission = Pick<
+  OvershootPeer,
+  'listings' | 'listEpoch' | 'heardMs' | 'hasSeat' | 'isSenior'
+>
 
 interface FormerList extends Permission {
   /** The first epoch without the owner. */
@@ -27,10 +30,10 @@ export class FormerLists {
   readonly #acknowledged = new Map<number, number>()
 
   add(owner: NodeId, permission: Permission, leftEpoch: number, leftMs: number): void {
-    const { listEpoch, agreedEpoch, heardMs } = permission
+    const { listEpoch, heardMs, hasSeat, isSenior } = permission
     // The owner still sends changes, by which it drops the keys that it has lost.
     const listings = new Map(permission.listings)
-    this.#lists.set(owner, { listings, listEpoch, agreedEpoch, heardMs, leftEpoch, leftMs })
+    this.#lists.set(owner, { listings, listEpoch, heardMs, hasSeat, isSenior, leftEpoch, leftMs })
   }
 
   /** Undefined unless the key may still be admitted by the list of this owner. */

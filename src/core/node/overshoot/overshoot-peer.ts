@@ -4,7 +4,6 @@ import type {
   BusyKey,
   ListExtent,
   NearRumour,
-  OvershootStage,
   OvershootSyncMessage,
   UsedUpKey,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
@@ -24,7 +23,7 @@ import { ReportReceiver, ReportSender } from './report-channel.ts'
 /** What this node says about itself to all peers. */
 export type OwnState = Pick<
   OvershootSyncMessage,
-  'incarnation' | 'terms' | 'epoch' | 'stage' | 'extent'
+  'incarnation' | 'terms' | 'epoch' | 'stage' | 'extent' | 'hasSeat' | 'hasMadeRoom'
 >
 
 /** The exchanges of a node with all its peers. */
@@ -47,6 +46,8 @@ const QUEUED_HISTORIES_MAX = 65_536
 /** The exchange of `OvershootSyncMessage` with one process of a peer. */
 export class OvershootPeer {
   readonly incarnation: number
+  /** Whether it has started before this node. */
+  readonly isSenior: boolean
   readonly outgoing: ReportSender
   readonly incoming = new ReportReceiver()
   /** The copy of the peer's list, by `keyId`. A new list is a new object. */
@@ -55,9 +56,11 @@ export class OvershootPeer {
   heardMs = 0
   /** The copy is complete for the keys that the peer has owned since this epoch of this node. */
   listEpoch = NO_EPOCH
-  /** The last epoch of this node in which the peer has found all members settled. */
-  agreedEpoch = NO_EPOCH
-  /** Whether the peer has ever got a complete list from this node, under terms that it knows. */
+  /** Whether all members have made room for it: see `Seat`. */
+  hasSeat = false
+  /** Whether it has release 0.7.0, which knows no seats. */
+  dividesByKey = false
+  /** Whether the peer has ever got a complete list from this node that it can use for all rules. */
   #hasOwnList = false
   #epochMin = NO_EPOCH
   readonly #histories: BucketHistory[] = []
@@ -72,8 +75,9 @@ export class OvershootPeer {
   /** Whether the peer has forwarded a check for lack of this node's next message. */
   #isHeldUp = false
 
-  constructor(incarnation: number, nextId: () => number) {
+  constructor(incarnation: number, isSenior: boolean, nextId: () => number) {
     this.incarnation = incarnation
+    this.isSenior = isSenior
     this.outgoing = new ReportSender(nextId)
   }
 
@@ -90,10 +94,19 @@ export class OvershootPeer {
     return this.#received?.stage === 'left'
   }
 
-  /** The stage of the peer, if it has the terms of this node and has seen its last change. */
-  stageUnder({ terms, epoch }: OwnState): OvershootStage | undefined {
+  isSettled(own: OwnState): boolean {
+    const stage = this.#lastUnder(own)?.stage
+    return stage === 'settled' || stage === 'permitting'
+  }
+
+  hasMadeRoom(own: OwnState): boolean {
+    return this.#lastUnder(own)?.hasMadeRoom ?? this.isSettled(own)
+  }
+
+  /** The last message of the peer, if it has the terms of this node and has seen its last change. */
+  #lastUnder({ terms, epoch }: OwnState): OvershootSyncMessage | undefined {
     const last = this.#received
-    return last?.terms === terms && last.receiverEpoch === epoch ? last.stage : undefined
+    return last?.terms === terms && last.receiverEpoch === epoch ? last : undefined
   }
 
   get extent(): ListExtent {
@@ -112,27 +125,28 @@ export class OvershootPeer {
     }
     this.heardMs = sentMs
     this.#received = message
+    this.dividesByKey = message.hasSeat === undefined
+    this.hasSeat ||= message.hasSeat ?? message.stage === 'permitting'
     this.#noteOwnList()
     this.#hasJustReported = message.reports.length > 0
   }
 
   /** Call it after each message, and when an epoch begins with the terms that the peer has already. */
-  renewPermission(own: OwnState, epochs: Epochs): void {
+  renewPermission(epochs: Epochs): void {
     const last = this.#received
     if (!last || this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
     if (epochs.hadTermsSince(last.receiverEpoch, last.terms)) this.listEpoch = last.receiverEpoch
-    if (this.stageUnder(own) === 'permitting') this.agreedEpoch = own.epoch
   }
 
   /** Other nodes own the peer's keys from this epoch on. If it returns, its list may lack what they admit. */
   onLeftRing(epoch: number): void {
-    this.listEpoch = this.agreedEpoch = NO_EPOCH
+    this.listEpoch = NO_EPOCH
     this.#epochMin = epoch
   }
 
   #forgetList(): void {
     this.listings = new Map()
-    this.listEpoch = this.agreedEpoch = NO_EPOCH
+    this.listEpoch = NO_EPOCH
   }
 
   addHistory(history: BucketHistory): void {
@@ -157,7 +171,7 @@ export class OvershootPeer {
     return this.#isHeldUp || this.outgoing.size >= FRAME_REPORTS_MAX || this.hasNewState(own)
   }
 
-  /** Whether the peer still forwards all keys of this node, and a message could end that now. */
+  /** Whether this node or the peer is new and still forwards checks, and a message could end that now. */
   awaitsFirstList(own: OwnState, nowMs: number): boolean {
     if (this.#hasOwnList || own.extent !== 'all' || !this.hasNewState(own)) return false
     return nowMs - (this.#sent?.sentMs ?? 0) >= FIRST_LIST_EVERY_MS
@@ -165,8 +179,9 @@ export class OvershootPeer {
 
   #noteOwnList(): void {
     const sent = this.#sent
-    this.#hasOwnList ||=
-      sent?.extent === 'all' && sent.receiverEpoch > 0 && sent.terms === this.terms
+    if (sent?.extent !== 'all' || sent.receiverEpoch === 0 || sent.terms !== this.terms) return
+    const haveSeats = sent.hasSeat === true && this.hasSeat && sent.receiverEpoch === this.epoch
+    this.#hasOwnList ||= haveSeats || this.dividesByKey
   }
 
   /** What the own list says about a key has changed. */
@@ -220,6 +235,8 @@ export class OvershootPeer {
       rumours,
       histories: this.#takeHistories(),
       usedUpKeys,
+      hasSeat: own.hasSeat,
+      hasMadeRoom: own.hasMadeRoom,
     }
     this.#noteOwnList()
     return this.#sent
@@ -268,7 +285,7 @@ export class OvershootPeer {
     )
   }
 
-  hasNewState({ epoch, stage, extent }: OwnState): boolean {
+  hasNewState({ epoch, stage, extent, hasMadeRoom }: OwnState): boolean {
     const last = this.#sent
     // Epochs only renew permissions, which a node that has left neither gives nor needs. In a scale-in,
     // each leave would otherwise cause a message between all pairs of nodes.
@@ -278,7 +295,8 @@ export class OvershootPeer {
       last?.receiverEpoch !== this.epoch ||
       last.epoch !== epoch ||
       last.stage !== stage ||
-      last.extent !== extent
+      last.extent !== extent ||
+      (!this.hasSeat && last.hasMadeRoom !== hasMadeRoom)
     )
   }
 }

@@ -10,7 +10,7 @@ import type { KeyRef } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { keyId } from '../../limiter/key-hash.ts'
 import type { HeardRefusals } from '../fair/heard-refusals.ts'
-import { otherNodes } from './caps.ts'
+import { startedBefore } from './caps.ts'
 import { Epochs } from './epochs.ts'
 import { FormerLists } from './former-lists.ts'
 import type { HeldTokens } from './held-tokens.ts'
@@ -22,6 +22,7 @@ import type { OvershootOwner } from './overshoot-owner.ts'
 import { OvershootPeer, type OvershootPeers, type OwnState } from './overshoot-peer.ts'
 import type { HeldAdmission } from './report-channel.ts'
 import { ReportRouter } from './report-router.ts'
+import { Seat } from './seat.ts'
 
 /** Enough for all reports to a peer. A longer list of near keys continues with the next carrier. */
 const MESSAGES_PER_CARRIER_MAX = 32
@@ -31,7 +32,7 @@ const MESSAGES_PER_CARRIER_MAX = 32
  *
  * - `reporting`: this node still holds tokens that it has admitted in an earlier epoch.
  * - `settled`: it holds none of them.
- * - `agreed`: no member does, so they may divide a total anew: see `capOf`.
+ * - `agreed`: no member does, and all know the present owners. Release 0.7.0 then divides its totals anew.
  */
 type Progress = 'reporting' | 'settled' | 'agreed'
 
@@ -46,6 +47,7 @@ export class OvershootSync implements OvershootPeers {
   readonly epochs = new Epochs()
   readonly formerLists = new FormerLists()
   readonly held: HeldTokens
+  readonly seat: Seat
   /** Fingerprint of the rules with `overshoot`. Undefined if there are none. */
   rules: number | undefined
   readonly #replica: Replica
@@ -73,12 +75,21 @@ export class OvershootSync implements OvershootPeers {
       this.formerLists.onAcknowledged(id, this.epochs.present),
     )
     this.held = this.#reports.held
+    this.seat = new Seat(replica.membership, this.epochs, this)
     this.#histories = new HistoryRouter(replica, owner, this)
     lister.onChange = (id) => {
       for (const peer of this.#peers.values()) peer.onKeyChanged(lister.nearKeys, id)
     }
     const { incarnation } = replica.membership.self
-    this.#own = { incarnation, terms: -1, epoch: 0, stage: 'reporting', extent: 'none' }
+    this.#own = {
+      incarnation,
+      terms: -1,
+      epoch: 0,
+      stage: 'reporting',
+      extent: 'none',
+      hasSeat: false,
+      hasMadeRoom: false,
+    }
   }
 
   /** Whether all admissions are acknowledged, except by peers that can no longer do that. */
@@ -123,14 +134,14 @@ export class OvershootSync implements OvershootPeers {
 
   #beginEpoch(nowMs: number): void {
     const [{ epochs }, { membership }] = [this, this.#replica]
-    const left = epochs.begin(membership.placement, this.rules ?? 0, otherNodes(membership), nowMs)
-    this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present }
+    const left = epochs.begin(membership.placement, this.rules ?? 0, this.seat.place(), nowMs)
+    this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present, hasMadeRoom: false }
     this.#progress = 'reporting'
     if (left.length > 0) this.#lister.isScanDue = true
     for (const id of left) this.#onLeftRing(id, nowMs)
     for (const peer of this.#peers.values()) {
       this.#reports.takeBackUnsent(peer)
-      if (peer.terms === this.#own.terms) peer.renewPermission(this.#own, epochs)
+      if (peer.terms === this.#own.terms) peer.renewPermission(epochs)
     }
     // Only a new member or this node's own leave takes keys from it.
     this.#histories.mayHaveLostKeys ||=
@@ -150,6 +161,7 @@ export class OvershootSync implements OvershootPeers {
     if (this.#isUnused) return
     this.#reports.isRoutingDue = true
     this.followChanges(nowMs)
+    this.#advanceSeat(nowMs)
     for (const [id, peer] of this.#peers) {
       if (this.#replica.membership.record(id) === undefined) this.#forget(id, peer)
       else if (this.#hasUrgentNews(id, peer, nowMs)) this.hurry(id)
@@ -161,9 +173,32 @@ export class OvershootSync implements OvershootPeers {
     this.#lister.tick(nowMs)
   }
 
+  #advanceSeat(nowMs: number): void {
+    const [{ epochs, seat }, { membership }] = [this, this.#replica]
+    const [place, former] = [seat.place(), epochs.worstPlaceSince(epochs.present)]
+    if (place.others !== former?.others || place.seniors !== former.seniors) this.#beginEpoch(nowMs)
+    // A new pod may have no link to a node that leaves, and would not count it.
+    if (membership.leavingPeers().length > 0) return
+    const isExcess = (one: HeldAdmission) =>
+      !seat.mayHold(one, this.held.of(keyId(one.key))?.tokens ?? 0)
+    if (!this.#own.hasMadeRoom && !this.#reports.awaitsAny(isExcess))
+      this.#own = { ...this.#own, hasMadeRoom: true }
+    if (this.#own.hasSeat || !this.#own.hasMadeRoom) return
+    if (!this.#areAllMembers((peer) => peer.hasMadeRoom(this.#own))) return
+    this.#beginEpoch(nowMs)
+    this.#own = { ...this.#own, hasSeat: true, hasMadeRoom: true }
+    seat.sinceEpoch = epochs.present
+  }
+
   #advanceProgress(nowMs: number): void {
     const isEarlier = ({ epoch }: HeldAdmission) => epoch !== this.#own.epoch
-    if (this.#progress === 'reporting' && !this.#reports.awaitsAny(isEarlier))
+    // The first message of a member shows its release, on which this node's place depends.
+    const isHeard = (peer: OvershootPeer) => peer.terms !== undefined
+    if (
+      this.#progress === 'reporting' &&
+      this.#areAllMembers(isHeard) &&
+      !this.#reports.awaitsAny(isEarlier)
+    )
       this.#progress = 'settled'
     if (this.#progress === 'settled' && this.#areAllSettled(nowMs)) {
       this.#progress = 'agreed'
@@ -173,13 +208,19 @@ export class OvershootSync implements OvershootPeers {
 
   /** Also waits until nodes that have left are gone: they may still send reports and counts. */
   #areAllSettled(nowMs: number): boolean {
-    const { placement, self } = this.#replica.membership
-    if (this.rules === undefined || placement.members.length < 2) return false
-    const areSettled = placement.members.every((id) => {
-      const stage = this.#peers.get(id)?.stageUnder(this.#own)
-      return id === self.id || stage === 'settled' || stage === 'permitting'
-    })
+    const areSettled = this.#areAllMembers((peer) => peer.isSettled(this.#own))
     return areSettled && !this.#replica.movesCounts && this.#replica.canDecide(nowMs)
+  }
+
+  /** False unless this node is a member, has a rule with `overshoot`, and is not alone. */
+  #areAllMembers(test: (peer: OvershootPeer) => boolean): boolean {
+    const { placement, self } = this.#replica.membership
+    if (this.rules === undefined || placement.members.length < 2 || !placement.has(self.id))
+      return false
+    return placement.members.every((id) => {
+      const peer = this.#peers.get(id)
+      return id === self.id || (peer !== undefined && test(peer))
+    })
   }
 
   /** Whether this node has the counts of its keys, including what it has admitted before it owned them. */
@@ -211,7 +252,7 @@ export class OvershootSync implements OvershootPeers {
     this.followChanges(nowMs)
     peer.onMessage(message, sentMs)
     this.#heardRefusals.onList(message, sentMs)
-    peer.renewPermission(this.#own, this.epochs)
+    peer.renewPermission(this.epochs)
     this.#reports.complete(peer, message)
     if (peer.hasLeft || this.#own.stage === 'left') this.hurry(from)
     for (const id of message.nearKeys)
@@ -315,7 +356,9 @@ export class OvershootSync implements OvershootPeers {
     const known = this.#peers.get(id)
     if (known !== undefined && known.incarnation >= incarnation) return known
     if (known !== undefined) this.#forget(id, known)
-    const peer = new OvershootPeer(incarnation, () => ++this.#lastReportId)
+    const own = { node: membership.self.id, incarnation: this.#own.incarnation }
+    const isSenior = startedBefore({ node: id, incarnation }, own)
+    const peer = new OvershootPeer(incarnation, isSenior, () => ++this.#lastReportId)
     this.#peers.set(id, peer)
     return peer
   }

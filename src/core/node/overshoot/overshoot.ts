@@ -26,7 +26,6 @@ import { ruleOfSharedTable } from '../../limiter/tables/shared-table.ts'
 import { asksForUsage } from '../account.ts'
 import type { CountedCheck } from '../counted-check.ts'
 import { limitShare } from '../limit-share.ts'
-import { capOf } from './caps.ts'
 import { ForwardCounts, type ForwardReason } from './forward-reasons.ts'
 import { KeyLister } from './key-lister.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
@@ -105,6 +104,7 @@ export class Overshoot {
       admittedMs,
       billingDay: check.account?.billingDay,
       epoch: this.sync.epochs.present,
+      overshoot: state.overshootLimits,
       ruleWithLimits: state.nameWithLimits(),
     })
     return decision
@@ -139,7 +139,7 @@ export class Overshoot {
     const peer = sync.peer(owner)
     if (peer?.extent === 'overflow') return 'overflow'
     if (peer === undefined || peer.extent === 'none') return 'change'
-    const cap = capOf(check, peer, sync.epochs, membership) ?? this.#capByFormerOwner(check, peer)
+    const cap = sync.seat.capOf(check, peer) ?? this.#capByFormerOwner(check, peer)
     if (cap === undefined || !replica.canDecide(nowMs, key.hi)) return 'change'
 
     const listing = peer.listings.get(id)
@@ -156,7 +156,7 @@ export class Overshoot {
 
   /** See `FormerLists`. `peer` is the present owner, whose levels may still lack counts. */
   #capByFormerOwner(check: Candidate, peer: OvershootPeer): number | undefined {
-    const { epochs, formerLists } = this.sync
+    const { epochs, formerLists, seat } = this.sync
     const id = keyId(check.key)
     const formerOwner = epochs.formerOwnerSince(peer.listEpoch, check.key.hi)
     const permission = formerOwner && formerLists.permission(formerOwner, id)
@@ -164,7 +164,7 @@ export class Overshoot {
     // A joiner may have owned the key in between.
     if (permission.listEpoch < epochs.lastJoin) return undefined
     if (this.lister.rumours.isListedAfter(id, permission.heardMs)) return undefined
-    return capOf(check, permission, epochs, this.#dependencies.replica.membership, formerOwner)
+    return seat.capOf(check, permission, formerOwner)
   }
 
   /** The key's level by its source, with the tokens that this node holds and those of the check. */

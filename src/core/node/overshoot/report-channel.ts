@@ -4,6 +4,7 @@ import type {
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import { FRAME_REPORTS_MAX, PEER_REPORTS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
+import type { OvershootLimits } from '../../limiter/overshoot/overshoot-limits.ts'
 
 /** A check that was admitted at once. */
 export interface Admission {
@@ -17,6 +18,7 @@ export interface Admission {
 /** An admission of this node that no owner has acknowledged yet. */
 export interface HeldAdmission extends Admission {
   readonly epoch: number
+  readonly overshoot: OvershootLimits
   /** `rule` together with its limits, for an owner that lacks the rule. */
   readonly ruleWithLimits: string
 }

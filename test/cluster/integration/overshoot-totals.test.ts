@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest'
+import type { NodeId } from '../../../crdt/node-id.ts'
+import { partOf } from '../../../src/core/node/overshoot/caps.ts'
+import { n1, n2, n3, n4 } from '../../support/core/nodes.ts'
+import { ALIGNED, limitBy } from '../../support/core/policies.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
+
+const QUOTA = limitBy(ALIGNED, 100, 86_400_000)
+const TOTAL = 12
+
+/** Four nodes, of which n1 owns the key. */
+function start() {
+  const rules = [{ name: 'demo', limits: [QUOTA], overshoot: { tokens: TOTAL } }]
+  const cluster = settledCluster({ nodes: 4, rules })
+  cluster.advance(4_000)
+  const key = cluster.keyOwnedBy(n1)
+  /** What the node would still admit at once. */
+  const room = (id: NodeId) => {
+    const fits = (cost: number) =>
+      cluster.node(id).estimate({ rule: 'demo', key, cost }, cluster.nowMs)?.decider === 'prepaid'
+    let tokens = 0
+    while (fits(tokens + 1)) tokens += 1
+    return tokens
+  }
+  const leave = (id: NodeId) => cluster.node(id).leave(cluster.nowMs)
+  return { cluster, key, room, leave }
+}
+
+test('the parts add up to the total, and none grows when a node joins', () => {
+  for (let total = 0; total < 30; total++) {
+    const part = (others: number, seniors: number) =>
+      partOf({ perNode: Number.POSITIVE_INFINITY, total }, { others, seniors }, false)
+    for (let others = 1; others < 40; others++) {
+      const parts = Array.from({ length: others }, (_, seniors) => part(others, seniors))
+      expect(parts.reduce((sum, tokens) => sum + tokens, 0)).toBe(total)
+      expect(parts.filter((tokens, seniors) => part(others + 1, seniors) > tokens)).toEqual([])
+      expect(part(others, Number.POSITIVE_INFINITY)).toBeCloseTo(Math.floor(total / others))
+    }
+  }
+})
+
+test('a part grows only when a node has ended, and the owner has answered since', () => {
+  const { cluster, room, leave } = start()
+  leave(n4)
+  cluster.advance(3_000)
+  expect([room(n2), room(n3)]).toEqual([4, 4])
+  cluster.network.clog(n1, n2, 400)
+  cluster.kill(n4)
+  cluster.advance(300)
+  expect(room(n2)).toBe(4)
+  cluster.advance(2_000)
+  expect([room(n2), room(n3)]).toEqual([6, 6])
+})
+
+test('a new node admits nothing at once until the others hold no more than their smaller parts', () => {
+  const { cluster, key, room, leave } = start()
+  leave(n4)
+  cluster.advance(1_000)
+  cluster.kill(n4)
+  cluster.advance(3_000)
+  cluster.network.clog(n2, n1, 450)
+  expect(cluster.check(n2, { key, cost: 6 }).decidedBy).toBe('at_once')
+  cluster.check(n1, { key, cost: 77 })
+  cluster.start(n4)
+  const roomOfNewNode = Array.from({ length: 300 }, () => {
+    cluster.advance(10)
+    return room(n4)
+  })
+  // The report of n2 brings the key near its limit. No earlier list may serve the new node.
+  expect(Math.max(...roomOfNewNode)).toBe(0)
+  expect(cluster.check(n4, { key: cluster.keyOwnedBy(n2), cost: 4 }).decidedBy).toBe('at_once')
+})
