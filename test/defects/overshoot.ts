@@ -165,7 +165,7 @@ export const OVERSHOOT: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/node/overshoot/key-lister.ts',
-        find: 'this.formerLimits.isNear(key, nowMs) ? UNUSED : undefined',
+        find: 'this.formerLimits.isNear(key, others, nowMs) ? UNUSED : undefined',
         replace: 'undefined',
       },
     ],

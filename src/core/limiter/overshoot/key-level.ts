@@ -6,6 +6,7 @@ import { usageOf } from '../key-usage.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
+import { takeOverTokens } from './overshoot-limits.ts'
 
 /**
  * The numbers in an answer that is given at once. They describe the shown limit, which is the one with the
@@ -56,8 +57,14 @@ export function quietTokens(state: RuleState, hasAllCounts: boolean): number {
   if (rate.periodMs >= HOUR_MS || limit.algorithm.opensOnFirstHit)
     return isListedExactly ? 0 : Number.POSITIVE_INFINITY
   // Also for a window whose counts would do, because a peer may already take the cluster for large.
-  if (!isListedExactly) return burst * BUSY_SHARE
+  if (!isListedExactly || isNearWhenBusy(state)) return burst * BUSY_SHARE
   return Math.min(burst * BUSY_SHARE, (BUSY_MS * rate.count) / rate.periodMs)
+}
+
+/** As with `25%`, in a cluster of any size. The list then needs no levels. */
+function isNearWhenBusy(state: RuleState): boolean {
+  const isTotal = state.overshootLimits.perNode === Number.POSITIVE_INFINITY
+  return isTotal && takeOverTokens(state, 1) >= state.costMax * (1 - BUSY_SHARE)
 }
 
 function isCounted({ drainPerMs, algorithm }: Limit): boolean {

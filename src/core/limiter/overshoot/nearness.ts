@@ -4,6 +4,7 @@ import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import type { RuleTables } from '../tables/rule-tables.ts'
 import { quietTokens } from './key-level.ts'
+import { takeOverTokens } from './overshoot-limits.ts'
 
 /** A key is near a window or a quota if less than this part of it is left. The bound holds with any value. */
 const NEAR_SHARE = 1 / 5
@@ -11,7 +12,7 @@ const NEAR_SHARE = 1 / 5
 const BUCKET_NEAR_SHARE = 1 / 20
 
 /**
- * A key with fewer tokens is near this limit. It is also near if an answer may have to show this limit in
+ * A key with fewer tokens is near this limit, whatever its bound is. It is also near if an answer may have to show this limit in
  * place of the usual one, for example when a quota has less left than the burst of the rate.
  */
 function nearTokens({ store, shownIndex, costMax, rule }: RuleState, index: number): number {
@@ -20,14 +21,20 @@ function nearTokens({ store, shownIndex, costMax, rule }: RuleState, index: numb
   return Math.max(least, policy.burst * (drainPerMs > 0 ? BUCKET_NEAR_SHARE : NEAR_SHARE))
 }
 
-/** Whether a key that this node decides by `store` is near one of its limits. */
-export function isNear(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): boolean {
+/** Whether a key that this node decides by `store` is near one of its limits. `others`: the other nodes. */
+export function isNear(
+  state: RuleState,
+  store: KeyStore,
+  key: KeyHash,
+  others: number,
+  nowMs: number,
+): boolean {
   const row = store.table.find(key.hi, key.lo)
   // Other nodes would admit it by the whole limit, and its owner would take the silence for a recovery.
   if (state.isFair && store.partitionMultiplier(row) > 1) return true
   return state.rule.limits.some((_, index) => {
     const { tokenUnits } = store.limits[index] as Limit
-    return leavesLittle(state, index, store.level(row, index, nowMs) / tokenUnits)
+    return leavesLittle(state, index, store.level(row, index, nowMs) / tokenUnits, others)
   })
 }
 
@@ -36,11 +43,12 @@ export function mayBeBusy(
   state: RuleState,
   key: KeyHash,
   hasAllCounts: boolean,
+  others: number,
   nowMs: number,
 ): boolean {
   const used = state.exactUseOf(key, nowMs)
   const isBusy = (used[state.shownIndex] as number) > quietTokens(state, hasAllCounts)
-  return isBusy || isNearByCounts(state, key, nowMs, used)
+  return isBusy || isNearByCounts(state, key, others, nowMs, used)
 }
 
 /** The limits that many keys have: those of the rule, and of its tiers. */
@@ -53,18 +61,19 @@ export function commonStates(tables: RuleTables): readonly RuleState[] {
 export function isNearByCounts(
   state: RuleState,
   key: KeyHash,
+  others: number,
   nowMs: number,
   usage = state.exactUseOf(key, nowMs),
 ): boolean {
   return usage.some((used, index) => {
     const limit = state.store.limits[index] as Limit
     const { policy, calendar } = limit
-    if (leavesLittle(state, index, used)) return true
+    if (leavesLittle(state, index, used, others)) return true
     if (calendar?.billing === undefined) return false
     // Counts only estimate the billing day, so a period may still run although it seems to have ended:
     // for two slices, or for a whole period if the day was changed.
     return [2 * calendar.billing.unitMs, policy.rate.periodMs].some((agoMs) =>
-      leavesLittle(state, index, state.exactUseOf(key, nowMs - agoMs)[index] as number),
+      leavesLittle(state, index, state.exactUseOf(key, nowMs - agoMs)[index] as number, others),
     )
   })
 }
@@ -73,20 +82,32 @@ export function isNearByCounts(
  * For a node that has all counts. The owner's list judges a key by the tier of its last check, so it lacks a
  * key that has just moved to a tier whose quota it has used up.
  */
-export function isNearQuotaOfTier(state: RuleState, key: KeyHash, nowMs: number): boolean {
+export function isNearQuotaOfTier(
+  state: RuleState,
+  key: KeyHash,
+  others: number,
+  nowMs: number,
+): boolean {
   const isWindow = (index: number) => state.store.limits[index]?.drainPerMs === 0
   if (!state.rule.tierLimits || !state.rule.limits.some((_, index) => isWindow(index))) return false
   const usage = state.exactUseOf(key, nowMs)
-  return usage.some((used, index) => isWindow(index) && leavesLittle(state, index, used))
+  return usage.some((used, index) => isWindow(index) && leavesLittle(state, index, used, others))
 }
 
-function leavesLittle(state: RuleState, index: number, usedTokens: number): boolean {
-  return (state.store.limits[index] as Limit).policy.burst - usedTokens < nearTokens(state, index)
+function leavesLittle(
+  state: RuleState,
+  index: number,
+  usedTokens: number,
+  others: number,
+): boolean {
+  const left = (state.store.limits[index] as Limit).policy.burst - usedTokens
+  return left < nearTokens(state, index) || left < takeOverTokens(state, others)
 }
 
 /**
  * For a rule without headers: the most that a key can have used of its shown limit if it is not near, together
- * with the `heldTokens` that its owner has not acknowledged.
+ * with the `heldTokens` that its owner has not acknowledged. It does not rely on `takeOverTokens`, which an
+ * owner of release 0.7.0 lacks.
  */
 export function mostUsedTokens(state: RuleState, heldTokens: number): number {
   const farTokens = Math.min(...state.rule.limits.map((_, index) => nearTokens(state, index)))

@@ -40,10 +40,10 @@ export class FormerLimits {
     return this.#names.size > KEYS_MAX
   }
 
-  isNear(key: KeyHash, nowMs: number): boolean {
+  isNear(key: KeyHash, others: number, nowMs: number): boolean {
     const isNearBy = (name: string) => {
       const state = this.#limiter.rule(name)
-      return state !== undefined && isNearByCounts(state, key, nowMs)
+      return state !== undefined && isNearByCounts(state, key, others, nowMs)
     }
     const names = this.#names.get(keyId(key))
     return names !== undefined && (names.length > LIMITS_PER_KEY_MAX || names.some(isNearBy))

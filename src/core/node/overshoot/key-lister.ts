@@ -6,6 +6,7 @@ import { busyLevel, shownLimit, UNUSED, usedAt } from '../../limiter/overshoot/k
 import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
+import { otherNodes } from './caps.ts'
 import { FormerLimits } from './former-limits.ts'
 import { type KeyOfRule, type Listing, NEAR_KEYS_MAX, NearKeys } from './near-keys.ts'
 import { NearRumours } from './near-rumours.ts'
@@ -151,11 +152,12 @@ export class KeyLister {
 
   /** Returns the present listing if peers compute the right level from it. */
   #listingOf(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): Listing | undefined {
-    if (isNear(state, store, key, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
+    const others = otherNodes(this.#dependencies.replica.membership)
+    if (isNear(state, store, key, others, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
     // A level names its limits, so peers forward the checks that bring the former ones.
     const level =
       busyLevel(state, store, key, this.#hasAllCounts, nowMs) ??
-      (this.formerLimits.isNear(key, nowMs) ? UNUSED : undefined)
+      (this.formerLimits.isNear(key, others, nowMs) ? UNUSED : undefined)
     if (level === undefined) return undefined
     const [listed, limit, { limitsId }] = [this.nearKeys.get(keyId(key)), shownLimit(state), state]
     const isRight =
@@ -180,8 +182,11 @@ export class KeyLister {
       : commonStates(tables).find((one) => one.isDeciding(key))
     const store = state?.presentStore(key)
     if (state && store && !isPinned) return this.#listingOf(state, store, key, nowMs)
-    if (this.formerLimits.isNear(key, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
+    const others = otherNodes(this.#dependencies.replica.membership)
+    if (this.formerLimits.isNear(key, others, nowMs) || this.#isAllotted(key, nowMs)) return 'near'
     const states = commonStates(tables).concat(tables.stateOf(key) ?? [])
-    return states.some((one) => mayBeBusy(one, key, this.#hasAllCounts, nowMs)) ? 'near' : undefined
+    return states.some((one) => mayBeBusy(one, key, this.#hasAllCounts, others, nowMs))
+      ? 'near'
+      : undefined
   }
 }

@@ -26,6 +26,7 @@ import { ruleOfSharedTable } from '../../limiter/tables/shared-table.ts'
 import { asksForUsage } from '../account.ts'
 import type { CountedCheck } from '../counted-check.ts'
 import { limitShare } from '../limit-share.ts'
+import { otherNodes } from './caps.ts'
 import { ForwardCounts, type ForwardReason } from './forward-reasons.ts'
 import { KeyLister } from './key-lister.ts'
 import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts'
@@ -150,7 +151,9 @@ export class Overshoot {
     const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
     if (hasOtherLimits || !this.#ownerKnowsLimits(check, peer)) return 'key_limits'
     const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
-    const isNear = decision.remaining < 0 || (hasAllCounts && isNearQuotaOfTier(state, key, nowMs))
+    const isNear =
+      decision.remaining < 0 ||
+      (hasAllCounts && isNearQuotaOfTier(state, key, otherNodes(membership), nowMs))
     return isNear ? 'near_limit' : decision
   }
 
