@@ -179,3 +179,21 @@ test('an owner that has restarted knows the usage of each limit after a reload',
   const file = { properties, limits: { free, pro: free }, other: limits }
   expect((await play({ key: 'key-630', file, steps }, 19_105_379)).wrong).toEqual([])
 })
+
+test('under `overshoot`, the first check after an override shows the quota that it has brought near', async () => {
+  const month = (count: number) =>
+    ({ algorithm: 'calendar-window', rate: `${count}/month` }) as const
+  const free = [month(90), { rate: '30/s' }]
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 0, cost: 5 },
+    { action: 'set key', node: 1, limits: [month(180)] },
+    { action: 'check', node: 2, cost: 57 },
+    { action: 'set key', node: 1 },
+    { action: 'check', node: 0, cost: 5 },
+  ]
+  const properties = { overshoot: 12, tier: '{descriptor.plan}' }
+  const file = { properties, limits: { free, pro: limits }, other: limits }
+  const { wrong, lines } = await play({ key: 'key-499', file, steps }, 826_825_080)
+  expect(wrong).toEqual([])
+  expect(lines.at(-1)).toContain('23 left')
+})

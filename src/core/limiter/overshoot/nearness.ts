@@ -79,17 +79,17 @@ export function isNearByCounts(
 }
 
 /**
- * For a node that has all counts. The owner's list judges a key by the tier of its last check, so it lacks a
- * key that has just moved to a tier whose quota it has used up.
+ * For a node that has all counts. The owner's list judges a key by its last check. So it lacks a key that
+ * has just moved to another tier, or has just brought its use from another counter.
  */
-export function isNearQuotaOfTier(
+export function isNearWindowByCounts(
   state: RuleState,
   key: KeyHash,
   others: number,
   nowMs: number,
 ): boolean {
   const isWindow = (index: number) => state.store.limits[index]?.drainPerMs === 0
-  if (!state.rule.tierLimits || !state.rule.limits.some((_, index) => isWindow(index))) return false
+  if (!state.rule.limits.some((_, index) => isWindow(index))) return false
   const usage = state.exactUseOf(key, nowMs)
   return usage.some((used, index) => isWindow(index) && leavesLittle(state, index, used, others))
 }

@@ -17,7 +17,7 @@ import {
 } from '../../limiter/overshoot/key-level.ts'
 import {
   commonStates,
-  isNearQuotaOfTier,
+  isNearWindowByCounts,
   mostUsedTokens,
 } from '../../limiter/overshoot/nearness.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
@@ -153,7 +153,7 @@ export class Overshoot {
     const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
     const isNear =
       decision.remaining < 0 ||
-      (hasAllCounts && isNearQuotaOfTier(state, key, otherNodes(membership), nowMs))
+      (hasAllCounts && isNearWindowByCounts(state, key, otherNodes(membership), nowMs))
     return isNear ? 'near_limit' : decision
   }
 
