@@ -8,6 +8,7 @@ import { recordedTrial, withTable } from './docs-table.ts'
 import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
 import {
+  CALLERS_RUN,
   NUMBERS_RUN,
   OVERSHOOT_RUN,
   OVERSHOOT_SWARMS,
@@ -40,6 +41,7 @@ describe('every defect', () => {
       PER_NODE_RUN,
       NUMBERS_RUN,
       TOTALS_RUN,
+      CALLERS_RUN,
       ...Object.values(OVERSHOOT_SWARMS),
     ]
     const names = [...SCENARIOS.map(({ name }) => name), ...saved, ...runs]

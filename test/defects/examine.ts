@@ -11,12 +11,14 @@ import { overshootBoundOf } from '../../sim/swarm/overshoot-bound.ts'
 import { playDay } from '../oracles/fleet-day/day.ts'
 import { playLargeTables } from '../oracles/fleet-day/large-tables.ts'
 import { scarcityOf } from '../oracles/fleet-day/scarcity.ts'
+import { playCallers } from '../oracles/overshoot/callers.ts'
 import { playNumbers } from '../oracles/overshoot/numbers.ts'
 import { playOvershoot } from '../oracles/overshoot/play.ts'
 import { playTotals } from '../oracles/overshoot/totals.ts'
 import { HONEST_SWARM } from './fair.ts'
 import { FLEET_DAY, LARGE_TABLES, SCARCE_DAY } from './fleets.ts'
 import {
+  CALLERS_RUN,
   NUMBERS_RUN,
   OVERSHOOT_RUN,
   OVERSHOOT_SWARMS,
@@ -55,6 +57,13 @@ function play({ name, seed }: Trial): readonly Violation[] {
   if (name === PER_NODE_RUN) return playOvershoot(seed, 3 * NODES_MAX, true).violations
   if (name === TOTALS_RUN) return playTotals(seed, 2 * NODES_MAX).violations
   if (name === NUMBERS_RUN) return playNumbers(seed).violations
+  if (name === CALLERS_RUN)
+    return playCallers(seed, {
+      nodes: 10,
+      callers: 40,
+      overshoot: { percent: 25 },
+      route: 'in turn',
+    }).violations
   const { experiment, bound } = experimentOf(name, seed)
   return runExperiment(experiment, [...ORACLES, ...boundedOracles(bound)]).violations
 }

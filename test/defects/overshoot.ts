@@ -9,6 +9,8 @@ export const NUMBERS_RUN = 'numbers'
 
 /** A run that attacks the division of a total while pods come and go. */
 export const TOTALS_RUN = 'totals'
+/** Callers that obey the headers of a rule with `25%`. */
+export const CALLERS_RUN = 'callers'
 
 /** The experiments of the swarm that have `overshoot` and one fault. */
 export const OVERSHOOT_SWARMS = {
@@ -242,5 +244,29 @@ export const OVERSHOOT: readonly Defect[] = [
       },
     ],
     scenarios: [NUMBERS_RUN],
+  },
+  {
+    name: 'owner-takes-over-late',
+    breaks: 'a key is near its limit only at the end, whatever its bound is',
+    edits: [
+      {
+        file: 'src/core/limiter/overshoot/nearness.ts',
+        find: ' || left < takeOverTokens(state, others)',
+        replace: ' || left < 0 * takeOverTokens(state, others)',
+      },
+    ],
+    scenarios: [CALLERS_RUN],
+  },
+  {
+    name: 'owner-breaks-word',
+    breaks: "late reports make the owner's last answer untrue",
+    edits: [
+      {
+        file: 'src/core/limiter/overshoot/owners-word.ts',
+        find: 'return this.#lateUnits !== NONE',
+        replace: 'return false',
+      },
+    ],
+    scenarios: [CALLERS_RUN],
   },
 ]

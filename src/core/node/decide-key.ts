@@ -47,15 +47,20 @@ export function decideKey(
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
   overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
   const waitedMs = state.isFair && modifiers === undefined ? check.waitedMs : undefined
-  const decision =
+  const usual =
     action === 'check'
       ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
         (waitedMs ? admitDelayed(state, key, cost, waitedMs, nowMs) : undefined) ??
         decideWithShare(state, key, cost, share, nowMs, modifiers))
       : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
+  const takesTokens = action === 'check' && cost > 0
+  const isPlain = takesTokens && modifiers === undefined && share.limit.type === 'unpartitioned'
+  const decision =
+    overshoot && isPlain ? overshoot.owner.keepWord(state, key, cost, usual, nowMs) : usual
   if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
   if (state.isFair)
     recordDecision(node.heardRefusals.gossip, state, key, check, decision, share.limit, nowMs)
   overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
+  if (takesTokens) overshoot?.lister.giveWord(state, key, decision, nowMs)
   return decision
 }

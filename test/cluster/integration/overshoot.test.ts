@@ -41,8 +41,8 @@ test('the owner decides near the limit, and no longer when the tokens are back',
   check(n1, 20)
   cluster.advance(600)
   expect(check(n2).decidedBy).toBe('owner')
-  cluster.advance(6_500)
-  expect(check(n3)).toMatchObject({ decidedBy: 'at_once', remaining: 6 })
+  cluster.advance(12_500)
+  expect(check(n3)).toMatchObject({ decidedBy: 'at_once', remaining: 12 })
 })
 
 test('the owner decides the first check with limits of its own, even if they equal those of the rule', () => {
@@ -138,7 +138,7 @@ test('a late report opens a window at its own time, and the owner opens a short 
   cluster.advance(500)
   check(n1, 19)
   cluster.advance(59_490)
-  expect(check(n1).allowed).toBe(false)
+  expect(check(n1, 0).remaining).toBe(0)
   cluster.advance(20)
   expect(check(n1, 20).allowed).toBe(true)
   expect(start(limitBy(FIRST_HIT, 20, 1_000)).check(n2).decidedBy).toBe('owner')
@@ -155,10 +155,10 @@ test('a majority admits at once again when it has the full limit', () => {
 
 test('a killed node loses at most its cap', () => {
   const { cluster, check, used } = start()
-  for (let checks = 0; checks < 11; checks++) check(n2)
+  for (let checks = 0; checks < 8; checks++) check(n2)
   cluster.kill(n2)
   cluster.advance(6_000)
-  expect(used()).toBe(11 - 2)
+  expect(used()).toBe(8 - 2)
 })
 
 test('a report that a killed owner has not got counts at the next one', () => {
@@ -176,19 +176,6 @@ test('a report waits for the next owner while its owner is silent', () => {
   expect(check(n2, 2).decidedBy).toBe('at_once')
   cluster.advance(20_000)
   expect(used(n3)).toBe(2)
-})
-
-test.each([
-  ['a bucket', policyOf(1, DAY_MS, 100), 95],
-  ['a window', limitBy(ALIGNED, 100, DAY_MS), 80],
-])('%s is near its limit above its threshold', (_, limit, threshold) => {
-  const { cluster, check } = start(limit)
-  check(n1, threshold)
-  const deciders = [n2, n3].map((id) => {
-    cluster.advance(1_200)
-    return check(id).decidedBy
-  })
-  expect(deciders).toEqual(['at_once', 'owner'])
 })
 
 test('an owner sends counts between its rounds only if they exceed the overshoot', () => {

@@ -4,6 +4,8 @@ import { usedUpOf } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import { busyLevel, shownLimit, UNUSED, usedAt } from '../../limiter/overshoot/key-level.ts'
 import { commonStates, isNear, mayBeBusy } from '../../limiter/overshoot/nearness.ts'
+import { OwnersWord } from '../../limiter/overshoot/owners-word.ts'
+import type { LimitPolicy } from '../../limiter/policy.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
 import { otherNodes } from './caps.ts'
@@ -15,9 +17,8 @@ import { type OvershootDependencies, ownsKey } from './overshoot-dependencies.ts
 /** An owner with too many near keys decides all its keys for this time, and then lists them again. */
 const RELIST_AFTER_MS = 60_000
 /**
- * A key that a bucket has refused stays near for this long after its wait. Otherwise other nodes would
- * admit its next checks, and their debt would make the next `Retry-After` too short. The header
- * rounds the wait up to a whole second. Each further second costs forwards.
+ * A key that a bucket or a sliding window has refused stays near for this long after its wait, so that
+ * the owner's word holds. The header rounds the wait up to a whole second. Each further second costs forwards.
  */
 const NEAR_AFTER_WAIT_MS = 2_000
 /** For more keys between two ticks, a scan takes the place of their reviews. */
@@ -111,8 +112,25 @@ export class KeyLister {
     else if (state.tables?.storeOf(key) !== undefined) this.pin(state, key, nowMs)
     if (decision.type !== 'refused' || decision.reason === 'overloaded') return
     if (decision.reason !== 'over_limit' && !state.isFair) return
-    if (state.store.limits[decision.limit]?.drainPerMs)
+    if (state.rule.limits.some(freesGradually))
       this.keepNear(state, key, decision.retryAfterMs + NEAR_AFTER_WAIT_MS, nowMs)
+  }
+
+  /** Call it after `afterDecision`, for a check that takes tokens. */
+  giveWord(state: RuleState, key: KeyHash, { type }: Decision, nowMs: number): void {
+    if (this.nearKeys.get(keyId(key)) !== 'near') return
+    const word = this.wordAbout(state, key, nowMs)
+    if (word === undefined) this.nearKeys.setWord(key, new OwnersWord(state.limitsId))
+    else if (type === 'allowed') word.onAdmission()
+  }
+
+  /** Undefined unless this node has answered by these limits since the key has come near, and still owns it. */
+  wordAbout({ limitsId }: RuleState, key: KeyHash, nowMs: number): OwnersWord | undefined {
+    const word = this.nearKeys.word(key)
+    if (word?.limitsId !== limitsId || this.isScanDue) return undefined
+    const decidesAlone =
+      ownsKey(this.#dependencies.replica, key.hi) && !this.#isAllotted(key, nowMs)
+    return decidesAlone ? word : undefined
   }
 
   keepNear(state: RuleState, key: KeyHash, forMs: number, nowMs: number): void {
@@ -189,4 +207,9 @@ export class KeyLister {
       ? 'near'
       : undefined
   }
+}
+
+/** A fixed window forgets all tokens at its end, also those of late reports. */
+function freesGradually({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type !== 'fixed-window' && algorithm?.type !== 'calendar-window'
 }

@@ -3,6 +3,7 @@ import type { UsedUp } from '../../limiter/fair/used-up.ts'
 import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { Limiter } from '../../limiter/limiter.ts'
 import type { KeyLevel } from '../../limiter/overshoot/key-level.ts'
+import type { OwnersWord } from '../../limiter/overshoot/owners-word.ts'
 import { HEAD } from '../../limiter/store/key-table.ts'
 
 /** The near keys of all owners together. Each node has a copy of them. */
@@ -29,6 +30,8 @@ interface ListedKey extends KeyOfRule {
   /** The key stays near until this time, whatever its level is. */
   keptUntilMs: number
   usedUp: UsedUp | undefined
+  /** It ends with the entry, because peers then get new permissions. */
+  word: OwnersWord | undefined
 }
 
 /** Each tick without a scan reviews so many listed keys, and two more for each new one. */
@@ -67,6 +70,8 @@ export class NearKeys {
   }
 
   scan(): void {
+    // Another owner may have given permissions in between.
+    for (const listed of this.#keys.values()) listed.word = undefined
     this.#scan = ownedKeys(this.#options)
   }
 
@@ -97,6 +102,7 @@ export class NearKeys {
         isPinned: false,
         keptUntilMs: 0,
         usedUp: undefined,
+        word: undefined,
       })
     if (known === undefined) this.#dueReviews += 2
     this.#options.onChange(id)
@@ -124,6 +130,16 @@ export class NearKeys {
     if (listed === undefined || listed.usedUp?.untilMs === usedUp?.untilMs) return
     listed.usedUp = usedUp
     this.#options.onChange(id)
+  }
+
+  word(key: KeyHash): OwnersWord | undefined {
+    return this.#keys.get(keyId(key))?.word
+  }
+
+  /** For a near key. */
+  setWord(key: KeyHash, word: OwnersWord | undefined): void {
+    const listed = this.#keys.get(keyId(key))
+    if (listed?.listing === 'near') listed.word = word
   }
 
   keepAtMost(key: KeyHash, untilMs: number): void {

@@ -1,6 +1,8 @@
 import type { Action } from '../../../../cluster/message.ts'
 import type { BucketHistory } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import { currentDecision } from '../../limiter/admission.ts'
+import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { bookLateAdmission, prepareForReports } from '../../limiter/level/late-report.ts'
 import { takeUncounted } from '../../limiter/level/transfer.ts'
@@ -61,9 +63,14 @@ export class OvershootOwner {
     if (!keepsOther && billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
     const store = keepsOther ? other : state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, cost, nowMs)
+    if (other !== undefined) this.#lister.nearKeys.setWord(key, undefined)
     if (use !== undefined) {
       const costs = store.limits.map((_, at) => this.#returns.deduct(key, at, cost, admittedMs))
-      bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
+      const book = () =>
+        bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
+      const word = this.#lister.wordAbout(state, key, nowMs)
+      if (word === undefined) book()
+      else word.aroundReport(store, use.row, book, nowMs)
     }
     // Only the next check shows whether the table has room again, or which limits the key has now.
     if (use === undefined) this.#lister.keepNear(state, key, UNCOUNTED_NEAR_MS, nowMs)
@@ -80,6 +87,7 @@ export class OvershootOwner {
     cost: number,
     nowMs: number,
   ): void {
+    if (action !== 'check') this.#lister.nearKeys.word(key)?.onAdjustment(action === 'undo')
     if (action === 'reset') {
       this.#returns.add(
         key,
@@ -95,6 +103,28 @@ export class OvershootOwner {
     } else if (cost > 0 && (action === 'check' || action === 'penalise')) {
       this.#prepare(state, state.claim(key, nowMs), key, cost, nowMs)
     }
+  }
+
+  /** Corrects a refusal by the full limits, as far as it is due to reports since the owner's word. */
+  keepWord(
+    state: RuleState,
+    key: KeyHash,
+    cost: number,
+    decision: Decision,
+    nowMs: number,
+  ): Decision {
+    if (decision.type === 'allowed' || decision.reason !== 'over_limit') return decision
+    const word = this.#lister.wordAbout(state, key, nowMs)
+    const store = word?.hasReports ? state.presentStore(key) : undefined
+    const use = store && this.#prepare(state, store, key, 0, nowMs)
+    if (!word || !store || !use) return decision
+    const retryAfterMs = word.waitMs(store, use.row, cost, nowMs)
+    if (retryAfterMs > 0) return { ...decision, retryAfterMs }
+    // Like a report, so that the counts show the debt.
+    const costs = store.limits.map(() => cost)
+    bookLateAdmission(store, use.row, { costs, admittedMs: nowMs }, use.idleTimes, nowMs)
+    const { limit, remaining, resetMs } = currentDecision(store, use.row, nowMs)
+    return { type: 'allowed', limit, remaining, resetMs, delayMs: 0 }
   }
 
   /** Prepares the key for taking tokens. Returns undefined if its table is full. */
