@@ -9,6 +9,7 @@ export const NUMBERS_RUN = 'numbers'
 
 /** A run that attacks the division of a total while pods come and go. */
 export const TOTALS_RUN = 'totals'
+
 /** Callers that obey the headers of a rule with `25%`. */
 export const CALLERS_RUN = 'callers'
 

@@ -60,7 +60,7 @@ test('a new node admits nothing at once until the others hold no more than their
   cluster.advance(3_000)
   cluster.network.clog(n2, n1, 450)
   expect(cluster.check(n2, { key, cost: 6 }).decidedBy).toBe('at_once')
-  cluster.check(n1, { key, cost: 77 })
+  cluster.check(n1, { key, cost: 60 })
   cluster.start(n4)
   const roomOfNewNode = Array.from({ length: 300 }, () => {
     cluster.advance(10)
