@@ -60,7 +60,7 @@ describe.each([
     expect(admitted).toBeGreaterThanOrEqual(720)
   })
 
-  test.each(['rate', 'small'])('only the first wait may end in a refusal: %s', async (rule) => {
+  test.each(['rate', 'small'])('no wait ends in a refusal: %s', async (rule) => {
     const { cluster, callerOf } = await start()
     const call = callerOf(rule)
     const areAllowed: boolean[] = []
@@ -69,6 +69,6 @@ describe.each([
       await cluster.pause(1_000 * Math.ceil(answer.retryAfterMs / 1_000))
       answer = await call()
     }
-    expect(areAllowed.lastIndexOf(false)).toBeLessThanOrEqual(0)
+    expect(areAllowed).not.toContain(false)
   })
 })
