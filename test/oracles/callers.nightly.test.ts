@@ -4,7 +4,7 @@ import { limitOf, playCallers, Tally } from './overshoot/callers.ts'
 const ROUTES = ['in turn', 'at random', 'at one node'] as const
 
 test.each(ROUTES)(
-  'with 25%% and 2 to 60 nodes, the headers hold for callers that reach them %s',
+  'with a quarter of the burst and 2 to 60 nodes, the headers hold for callers that reach them %s',
   (route) => {
     const tally = new Tally()
     for (const nodes of [2, 3, 5, 8, 10, 24, 40, 60])

@@ -14,7 +14,7 @@ test.each([
   [10, 'in turn'],
   [10, 'at random'],
 ] as const)(
-  'with 25%% and %i nodes, the headers hold for callers that reach them %s',
+  'with a quarter of the burst and %i nodes, the headers hold for callers that reach them %s',
   (nodes, route) => {
     const tally = playCallers(nodes, { nodes, callers: 60, overshoot: QUARTER, route })
     expect(tally.violations).toEqual([])

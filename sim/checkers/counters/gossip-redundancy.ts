@@ -1,6 +1,6 @@
 import type { GossipMessage } from '../../../cluster/message.ts'
 import type { CountsBlock } from '../../../crdt/counts.ts'
-import type { NodeId } from '../../../crdt/node-id.ts'
+import { debtActorsOf, type NodeId } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { ruleOfSharedTable } from '../../../src/core/limiter/tables/shared-table.ts'
 import { hasQuotas } from '../../engine/experiment.ts'
@@ -65,17 +65,21 @@ function missingCounts(
   { counts }: GossipMessage,
 ): string[] {
   const self = currentActorOf(context.world, duty.from)
-  const own = counts.actors.findIndex(
-    ({ node, incarnation, credit }) =>
-      node === self.node && incarnation === self.incarnation && credit !== true,
+  const [own, ...ofDebts] = [self, ...debtActorsOf(self)].map((actor) =>
+    counts.actors.findIndex(
+      ({ node, incarnation, credit }) =>
+        node === actor.node && incarnation === actor.incarnation && credit !== true,
+    ),
   )
   return counts.blocks
     .filter(({ rule }) => !isTableFull(context, duty.from, rule))
-    .flatMap((block) =>
-      countEntriesOf(block)
+    .flatMap((block) => {
+      const entries = countEntriesOf(block)
+      const debts = entries.filter(({ actor }) => ofDebts.includes(actor))
+      return entries
         .filter(({ actor }) => actor === own)
-        .flatMap((gossiped) => describeMissing(context, duty, block, gossiped)),
-    )
+        .flatMap((gossiped) => describeMissing(context, duty, block, gossiped, debts))
+    })
 }
 
 function describeMissing(
@@ -83,6 +87,7 @@ function describeMissing(
   { from, sinceMs, judgedFromMs }: GossipDuty,
   { rule: table, sliceMs, base }: CountsBlock,
   { hashHi, hashLo, limit, firstSlice, counts }: CountEntry,
+  debts: readonly CountEntry[],
 ): string[] {
   const rule = ruleOfSharedTable(table) ?? table
   const key = model.findByHash({ rule, hashHi, hashLo })
@@ -100,9 +105,17 @@ function describeMissing(
   ]
   const oldest = Math.max(base[limit] as number, ...firstSlices)
   const penalties = penaltiesBySlice(actor, slicing, oldest, newest)
+  // What an owner admits to keep its word is a debt.
+  const owed = debts.filter(
+    (one) =>
+      key.hasBookings && one.hashHi === hashHi && one.hashLo === hashLo && one.limit === limit,
+  )
   return tokensBySlice(actor, slicing, oldest, newest).flatMap((tokens, index) => {
     const slice = oldest + index
-    const gossiped = counts[slice - firstSlice] ?? 0
+    const gossiped = owed.reduce(
+      (sum, one) => sum + (one.counts[slice - one.firstSlice] ?? 0),
+      counts[slice - firstSlice] ?? 0,
+    )
     // A full count has no room for what a quota admits beside a penalty.
     const countMax = hasQuotas(experiment, rule) ? slicing.sliceCountMax : tokens
     const missing = Math.min(countMax, tokens - (penalties[index] as number)) - gossiped
