@@ -19,8 +19,8 @@ With --workers, send signals to the parent, because workers ignore them:
     dies within a minute, up to 30 s.
   - If a worker fails at its first start, all stop, with its exit code.`,
   dev: `
-The demo rules are demo (100/s), login (5/h) and plans, whose descriptor plan is
-free (100/month) or premium (10000/month).
+The demo rules are demo (100/s, overshoot 25%), login (5/h) and plans, whose
+descriptor plan is free (100/month) or premium (10000/month).
 
 Nodes wait up to 1 s for the owner of a key, so that answers are exact on a busy
 machine. With --port, the admin ports are free ones. While a node is down,
@@ -138,9 +138,10 @@ advice as mend. A check does not pass when:
   overload    requests were refused with 503 in the last minute
   proxies     a rule uses addresses, and a proxy that is not trusted has
               forwarded one in the last 5 minutes
-  overshoot   in the last two minutes, this node has forwarded most checks of a
-              rule with overshoot, or an owner had too many keys near their
-              limits. This is only advice, too
+  overshoot   an overshoot is above a quarter of its burst, so customers can
+              notice it. Or, in the last two minutes, this node has forwarded
+              most checks of a rule with overshoot, or an owner had too many
+              keys near their limits. This is only advice, too
   partition   this side of a possible split may have only a share of the limits
   copies      keys may have lost their counts: as many members as a key has
               copies have ended within 10 s without a hand-over, and not all in

@@ -220,6 +220,8 @@ export interface NodeStatus extends Readiness {
   readonly restartsAlone?: boolean
   /** For each rule with `overshoot`, in the last one to two minutes. Absent if there is none. */
   readonly overshootForwards?: readonly RuleForwards[]
+  /** The rules whose bound is above a quarter of a burst in this cluster. Absent if there are none. */
+  readonly noticeableOvershoots?: readonly NoticeableOvershoot[]
   /** The names of the rules whose keys regions should divide. Absent if there are none. */
   readonly leasedRules?: readonly string[]
   /** The rules with `adapt`; only the admin listener has them. */
@@ -238,6 +240,18 @@ export interface NodeStatus extends Readiness {
     readonly complete: boolean
     readonly withoutEffect?: readonly string[]
   }
+}
+
+/** A rule whose bound is above a quarter of a burst. */
+export interface NoticeableOvershoot {
+  readonly rule: string
+  /** Of the tiers with such a bound, the one with the smallest burst. Absent without tiers. */
+  readonly tier?: string
+  readonly nodes: number
+  /** In tokens, like `burst` and `cost`. */
+  readonly bound: number
+  readonly burst: number
+  readonly cost: number
 }
 
 /** The keys of the cluster that a node has. */

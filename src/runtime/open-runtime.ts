@@ -10,6 +10,7 @@ import { ClusterQueries } from './cluster/cluster-queries.ts'
 import { JoinProblems } from './cluster/join-problems.ts'
 import { Driver } from './driver.ts'
 import { createGaugeSource } from './status/gauge-source.ts'
+import { OvershootLog } from './status/noticeable-overshoots.ts'
 import { Status, type StatusDependencies } from './status/status.ts'
 import type { Clock } from './timing/clock.ts'
 
@@ -60,10 +61,12 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
     lacksKey: dependencies.lacksKey,
     isWaitOver: dependencies.isWaitOver,
   })
+  const overshootLog = new OvershootLog(driver, log)
   driver.onClusterEvent((event) => timeline.onClusterEvent(event, driver.timeMs()))
   driver.onTick((nowMs) => {
     recorders.tick(nowMs)
     status.overshootForwards.tick(nowMs)
+    overshootLog.tick(nowMs)
     joinProblems.tick(core.replica.membership, nowMs)
     const { ring, placement } = core.replica.membership
     if (nowMs - ring.changedMs > RING_CALM_MS) placement.owner(0)

@@ -1,6 +1,7 @@
 import type { ForwardReason } from '../../core/node/overshoot/forward-reasons.ts'
 import type { NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
+import { describeNoticeable } from '../../runtime/status/noticeable-overshoots.ts'
 import type { RuleForwards } from '../../telemetry/metrics/overshoot-metrics.ts'
 
 /** Fewer checks say little about a rule. */
@@ -27,7 +28,7 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
   },
   change: {
     cause: 'the members or the rules have changed',
-    remedy: 'give all nodes the same rules, and write the overshoot for each node, such as 1/node',
+    remedy: 'give all nodes the same rules; after a change of the members, wait some seconds',
   },
   near_limit: {
     cause: 'their keys are near a limit',
@@ -35,7 +36,8 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
   },
   cap: {
     cause: 'a key takes more tokens at this node than the overshoot gives it',
-    remedy: 'raise the overshoot: 8 parallel checks of a key at one node need 8/node',
+    remedy:
+      'raise the overshoot up to 25%, or raise the burst; if the nodes outnumber its tokens, accept that some ask the owner',
   },
   key_limits: {
     cause: 'their keys have individual limits that the owner has to see first',
@@ -47,13 +49,20 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
   },
 }
 
-/** Says why rules with `overshoot` still wait for owners. */
+/** Says which `overshoot` customers can notice, and why rules with one still wait for owners. */
 export function checkOvershoot({
+  noticeableOvershoots = [],
   overshootForwards = [],
 }: NodeStatus): Omit<DoctorResult, 'check'> {
-  const findings = overshootForwards.flatMap(findingsOf)
+  const findings = [
+    ...noticeableOvershoots.map((one) => ({ rule: one.rule, ...describeNoticeable(one) })),
+    ...overshootForwards.flatMap(findingsOf),
+  ]
   if (findings.length === 0)
-    return { result: 'pass', detail: 'no rule with overshoot forwards most of its checks' }
+    return {
+      result: 'pass',
+      detail: 'no overshoot is above a quarter of its burst, or leaves most checks to the owner',
+    }
   const withRules = (remedy: string) => {
     const rules = findings.filter((one) => one.remedy === remedy).map(({ rule }) => rule)
     return `${rules.length === 1 ? 'rule' : 'rules'} ${rules.join(', ')}: ${remedy}`

@@ -168,13 +168,15 @@ function warnAboutOvershoot(
       const tokens = tokensOf(burst)
       if (tokens > burst) {
         const lowered = renderOvershoot({ ...overshoot, tokens: burst })
-        const message = `${written} is above the smallest burst${ofTier}, so only ${lowered} applies: lower it, or raise the burst`
+        const message = `${written} is above the smallest burst${ofTier}, so only ${lowered} applies: write 25%, or raise the burst`
         return warning('overshoot_above_burst', message)
       }
       if (tokens >= rule.cost) return []
       const amount = 'percent' in overshoot ? `${written} of the burst ${burst}${ofTier}` : written
       const cost = rule.cost === 1 ? 'one token' : `the cost ${rule.cost}`
-      const message = `${amount} is less than ${cost}, so the owner decides each check: raise it, or remove it`
+      // Customers can notice more than a quarter of the burst.
+      const raised = Math.floor(burst / 4) < rule.cost ? 'the burst' : 'it'
+      const message = `${amount} is less than ${cost}, so the owner decides each check: raise ${raised}, or remove the overshoot`
       return warning('overshoot_unused', message)
     })
     .filter((one, index, all) => all.findIndex(({ message }) => message === one.message) === index)
@@ -183,19 +185,29 @@ function warnAboutOvershoot(
 
 /** The smallest burst of the rule, or of each tier. If only overrides have limits, that of the largest. */
 function usualBursts(
-  { limits: choice }: RuleDefinition,
-  { tiers }: RulesDefinition,
+  rule: RuleDefinition,
+  definition: RulesDefinition,
   sets: readonly (readonly LimitPolicy[])[],
 ): { readonly burst: number; readonly ofTier: string }[] {
-  const owners = isTiered(choice)
-    ? tiers.filter(({ name }) => mayChoose(choice, name))
-    : [{ name: '', limits: choice }]
-  const bursts = owners.flatMap(({ name, limits }) => {
-    if (typeof limits === 'string') return []
-    return [{ burst: smallestBurst(limits), ofTier: name && ` of tier ${quote(name)}` }]
-  })
+  const bursts = usualLimitsOf(rule, definition).map(({ tier, limits }) => ({
+    burst: smallestBurst(limits),
+    ofTier: tier === undefined ? '' : ` of tier ${quote(tier)}`,
+  }))
   if (bursts.length > 0 || sets.length === 0) return bursts
   return [{ burst: largestBurst(sets), ofTier: '' }]
+}
+
+/** The counted limits of the rule, or of each of its tiers. */
+export function usualLimitsOf(
+  { limits: choice }: RuleDefinition,
+  { tiers }: RulesDefinition,
+): { readonly tier: string | undefined; readonly limits: readonly LimitPolicy[] }[] {
+  const owners = isTiered(choice)
+    ? tiers.filter(({ name }) => mayChoose(choice, name))
+    : [{ name: undefined, limits: choice }]
+  return owners.flatMap(({ name, limits }) =>
+    typeof limits === 'string' ? [] : { tier: name, limits },
+  )
 }
 
 /** The most tokens that any key can take at once. */

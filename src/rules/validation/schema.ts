@@ -50,14 +50,14 @@ const DecidedBySchema = Type.Enum(['owner', 'local'], {
 
 const OvershootSchema = Type.Unsafe<number | string>({
   type: ['integer', 'string'],
-  title: `tokens for each node such as 1/node, a whole number of tokens from 0 to ${COST_MAX}, or a share of the burst from 0% to 100%`,
+  title: `a share of the burst from 0% to 100% such as 25%, a whole number of tokens from 0 to ${COST_MAX}, or tokens for each node such as 1/node`,
   description:
-    'How many tokens a key may get above its limits. In return, the asked node admits at once while the key is far from them. Default: 0, the owner of the key decides.',
+    'How many tokens a key may get above its limits. In return, the asked node admits at once while the key is far from them. Customers can notice more than 25%. Default: 0, the owner of the key decides.',
   minimum: 0,
   maximum: COST_MAX,
   pattern: OVERSHOOT_PATTERN,
   default: 0,
-  examples: ['1/node', 11, '25%'],
+  examples: ['25%', 11, '1/node'],
 })
 
 const BillingDayTemplateSchema = Type.String({

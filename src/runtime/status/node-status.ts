@@ -14,7 +14,13 @@ import type { RuleForwards } from '../../telemetry/metrics/overshoot-metrics.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
 import type { JoinProblem } from '../cluster/join-problems.ts'
 import { reportRefusal, reportRefusedLink } from '../cluster/refusal-text.ts'
-import type { MemberReport, MemberStatus, NodeStatus, Readiness } from '../node-api.ts'
+import type {
+  MemberReport,
+  MemberStatus,
+  NodeStatus,
+  NoticeableOvershoot,
+  Readiness,
+} from '../node-api.ts'
 import { clusterStatus } from './cluster-status.ts'
 
 /** The fields of the status that the core does not know. `Status` collects them. */
@@ -26,6 +32,7 @@ export interface EdgeStatus extends Readiness {
   readonly overloaded: number
   readonly untrustedProxies: readonly string[]
   readonly overshootForwards: readonly RuleForwards[]
+  readonly noticeableOvershoots: readonly NoticeableOvershoot[]
   readonly missing: readonly MissingMember[]
 }
 
@@ -60,6 +67,9 @@ export function nodeStatus(
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
     ...(edge.overshootForwards.length > 0 && { overshootForwards: edge.overshootForwards }),
+    ...(edge.noticeableOvershoots.length > 0 && {
+      noticeableOvershoots: edge.noticeableOvershoots,
+    }),
     missing: edge.missing,
     isLarge: replica.membership.mode.isLarge,
     ...(lostCopies.length > 0 && { lostCopies }),

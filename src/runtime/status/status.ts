@@ -12,6 +12,7 @@ import type { ClusterStatus, KeyInspection, NodeStatus, Readiness } from '../nod
 import { clusterStatus } from './cluster-status.ts'
 import { inspectKeyOfRule } from './key-inspection.ts'
 import { nodeStatus } from './node-status.ts'
+import { noticeableOvershoots } from './noticeable-overshoots.ts'
 import { OvershootForwards } from './overshoot-forwards.ts'
 
 export interface StatusDependencies {
@@ -114,6 +115,7 @@ export class Status {
         ? metrics.checks.recentAnswers.untrustedProxies
         : [],
       overshootForwards: this.overshootForwards.recent(),
+      noticeableOvershoots: noticeableOvershoots(driver),
       missing: timeline.missing,
     }
     return nodeStatus(driver.core, own, driver.timeMs())

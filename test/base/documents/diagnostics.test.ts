@@ -366,13 +366,13 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     'overshoot_unused',
     rule('overshoot: 5%\n    limits: [{ rate: 9/s }]'),
     `${AT}:4:16`,
-    ': raise it, or remove it',
+    ': raise it, or remove the overshoot',
   ],
   [
     'overshoot_above_burst',
     rule('overshoot: 10\n    limits: [{ rate: 9/s }]'),
     `${AT}:4:16`,
-    ': lower it, or raise the burst',
+    ': write 25%, or raise the burst',
   ],
   [
     'partition_policy_unused',

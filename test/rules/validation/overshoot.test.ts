@@ -32,7 +32,7 @@ test.each([
 
 test.each(['-1', '1.5', '101%', 'true', 'some', '"11"'])('the overshoot %s is an error', (text) => {
   expect(() => bookOf(`overshoot: ${text}`)).toThrow(
-    'overshoot must be tokens for each node such as 1/node, a whole number of tokens from 0 to 4294967295, or a share of the burst from 0% to 100%, not ',
+    'overshoot must be a share of the burst from 0% to 100% such as 25%, a whole number of tokens from 0 to 4294967295, or tokens for each node such as 1/node, not ',
   )
 })
 
@@ -87,7 +87,10 @@ test.each([
   ['6', ['of tier "free", so only 5 applies']],
   ['51/node', ['"free", so only 5/node applies', '"pro", so only 50/node applies']],
   ['2%', ['of the burst 5 of tier "free" is less than one token']],
-  ['1/node, cost: 2', ['overshoot 1/node is less than the cost 2']],
+  [
+    '1/node, cost: 2',
+    ['less than the cost 2, so the owner decides each check: raise the burst', 'raise it,'],
+  ],
 ])('the overshoot %s gets a warning for each tier that it does not suit', (text, parts) => {
   const { definition } = tieredBookOf(`overshoot: ${text}`)
   expect(findWarnings(definition, 0).map(({ message }) => message)).toEqual(

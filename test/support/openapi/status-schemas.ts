@@ -83,6 +83,16 @@ export const StatusBody = Type.Object({
       forwarded: Type.Record(Type.String(), Type.Integer()),
     }),
   ),
+  noticeableOvershoots: optionalList(
+    Type.Object({
+      rule: Type.String(),
+      tier: Type.Optional(Type.String()),
+      nodes: Type.Integer(),
+      bound: Type.Integer(),
+      burst: Type.Integer(),
+      cost: Type.Number(),
+    }),
+  ),
   untrustedProxies: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),

@@ -176,6 +176,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
       'the node has peers, but neither a dataDir nor a seed that leads to another node',
     overshootForwards:
       'for each rule with overshoot: its checks in the last one to two minutes, and those that were forwarded, by reason',
+    noticeableOvershoots:
+      'the rules whose overshoot is above a quarter of a burst with this many nodes, in tokens',
     overloaded: 'requests refused with 503 in the last minute',
     untrustedProxies:
       'up to five peers whose forwarded client addresses were ignored in the last 5 minutes',

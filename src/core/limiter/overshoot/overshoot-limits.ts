@@ -15,6 +15,9 @@ interface Bounded {
 
 export const NO_OVERSHOOT: OvershootLimits = { perNode: 0, total: 0 }
 
+/** The largest overshoot that customers cannot notice. */
+export const ADVISED_OVERSHOOT = { percent: 25 } as const
+
 /** A written number is at most the smallest burst. A window keeps no debt, so its count limits any total. */
 export function overshootLimitsOf({
   overshoot,
