@@ -1,4 +1,6 @@
 import {
+  ADVISED_OVERSHOOT,
+  isAboveQuarter,
   overshootAmong,
   overshootLimitsOf,
   smallestBurst,
@@ -31,7 +33,7 @@ import {
 import { unreachedLimitsOf } from './unreached-limits.ts'
 
 const DEFAULT_RUN_MS = 30_000
-/** A larger overshoot is recommended only if it saves a further such share of calm checks from waiting. */
+/** An overshoot is advised or offered only if it saves a further such share of calm checks from waiting. */
 const GAIN_MIN = 0.15
 /** The released name of a column in JSON. */
 const BUSY_LABEL = 'of the demand'
@@ -40,6 +42,14 @@ const BUSY_LABEL = 'of the demand'
 interface Value {
   readonly tokens: number
   readonly isPerNode?: true
+}
+
+interface Values {
+  /** That of the rule. */
+  readonly own: Value
+  /** A quarter of the smallest burst. */
+  readonly quarter: Value
+  readonly values: readonly Value[]
 }
 
 interface Setting {
@@ -90,7 +100,7 @@ function forecastOvershoot(
   const { nodesFrom: smallest = largest } = options
   const isRange = smallest < largest
   const sizes = [...new Set([smallest, Math.round(Math.sqrt(smallest * largest)), largest])]
-  const { own, values } = valuesOf(cluster, isRange)
+  const { own, quarter, values } = valuesOf(cluster, isRange)
   const settings = values.flatMap((value) => sizes.map((nodes) => ({ value, nodes })))
   const rows = new GridRunner(settings.length, progress).measure(
     settings,
@@ -116,7 +126,12 @@ function forecastOvershoot(
         text: 'A key that asks all nodes at the same moment can get the whole overshoot above its limit.',
       },
       ...networkWarnings(cluster).map((text) => ({ text })),
-      { subject: 'recommendation', ...recommend(cluster, rows, options), isConclusion: true },
+      ...conclude(
+        cluster,
+        rows.filter(({ nodes }) => nodes === largest),
+        quarter,
+        options,
+      ),
     ],
     facts: [],
     figures: [isRange ? sizesFigure(rows, values) : waitingFigure(totals, busy)],
@@ -139,10 +154,10 @@ function forecastOvershoot(
 }
 
 /**
- * That of the rule, and those with which each node can admit one, two and five checks. A total suits only
- * one size, so a range compares none.
+ * Also those with which each node can admit one, two and five checks. As totals, these suit only one size,
+ * so a range compares none of them.
  */
-function valuesOf(cluster: OwnCluster, isRange: boolean): { own: Value; values: Value[] } {
+function valuesOf(cluster: OwnCluster, isRange: boolean): Values {
   const { counter, cost } = cluster.rule
   const { perNode, total } = overshootLimitsOf(counter)
   const own: Value =
@@ -155,8 +170,10 @@ function valuesOf(cluster: OwnCluster, isRange: boolean): { own: Value; values: 
     tokens: tokensOf(each * (nodeCount(cluster) - 1)),
   }))
   const ofNodes = [1, 2, 5].map((each): Value => ({ tokens: tokensOf(each), isPerNode: true }))
-  const distinct = new Map([...totals, ...ofNodes, own].map((value) => [written(value), value]))
-  return { own, values: [...distinct.values()].sort((a, b) => a.tokens - b.tokens) }
+  const quarter = { tokens: overshootLimitsOf({ ...counter, overshoot: ADVISED_OVERSHOOT }).total }
+  const all = [...totals, ...ofNodes, quarter, own]
+  const distinct = new Map(all.map((value) => [written(value), value]))
+  return { own, quarter, values: [...distinct.values()].sort((a, b) => a.tokens - b.tokens) }
 }
 
 /** As in a rules file. */
@@ -170,7 +187,10 @@ function measure(
   { value, nodes }: Setting,
   { seed, seeds = 1 }: StudyOptions,
 ): Row {
-  const rule = value.tokens > 0 ? { ...exact, overshoot: value } : exact
+  const advised = { ...exact, overshoot: ADVISED_OVERSHOOT }
+  // Under a burst of 10, the owner takes over sooner with 25% than with 2.
+  const isQuarter = written(value) === overshootLimitsOf(advised).total
+  const rule = value.tokens === 0 ? exact : isQuarter ? advised : { ...exact, overshoot: value }
   const runs = seedsFrom(seed, seeds).map((one) => playOvershoot(cluster, rule, nodes, one.seed))
   const bound = overshootAmong(overshootLimitsOf(rule), nodes - 1)
   return {
@@ -190,7 +210,7 @@ function measure(
 /** The row of a value at the largest size, with the highest shares and excess of any size. */
 function worstOf(rows: readonly Row[], value: Value): Row {
   return rows
-    .filter((row) => row.value === value)
+    .filter((row) => written(row.value) === written(value))
     .reduce((worst, row) => ({
       ...row,
       calmWaiting: Math.max(worst.calmWaiting, row.calmWaiting),
@@ -199,30 +219,72 @@ function worstOf(rows: readonly Row[], value: Value): Row {
     }))
 }
 
-/** The smallest overshoot for each node that is about as good as any, if it at least halves the waiting. */
-function recommend(cluster: OwnCluster, rows: readonly Row[], options: StudyOptions): Finding {
-  const exact = worstOf(rows, (rows[0] as Row).value)
-  const helps = ({ calmWaiting }: Row) => calmWaiting < exact.calmWaiting / 2
-  const effect = ({ calmWaiting, nodes, bound, boundDebtMs }: Row) =>
-    `${formatPercent(calmWaiting)} of the checks of calm keys wait, instead of ${formatPercent(exact.calmWaiting)}. With ${formatNumber(nodes)} nodes, a key exceeds its limit by at most ${formatNumber(bound)}${boundDebtMs > 0 ? `, and is then refused for up to ${debtText(boundDebtMs)}` : ''}.`
-  const candidates = rows.flatMap(({ value }) => (value.isPerNode ? [worstOf(rows, value)] : []))
-  const least = Math.min(...candidates.map(({ calmWaiting }) => calmWaiting))
-  const chosen = candidates.find((row) => helps(row) && row.calmWaiting <= least + GAIN_MIN)
-  if (chosen)
-    return {
-      text: `with this line, up to ${effect(chosen)}`,
-      code: `overshoot: ${written(chosen.value)}`,
-    }
+/**
+ * Recommends true headers. Offers an overshoot for each node if many more checks would wait without it.
+ * `rows` are those of the largest size.
+ */
+function conclude(
+  cluster: OwnCluster,
+  rows: readonly Row[],
+  quarter: Value,
+  options: StudyOptions,
+): Finding[] {
+  const exact = worstOf(rows, { tokens: 0 })
+  const { row, finding } = recommend(cluster, exact, worstOf(rows, quarter), options)
+  const offered = rows.find((one) => one.value.isPerNode && saves(one, row))
+  const burst = smallestBurst(cluster.rule.counter.limits)
+  const offerOf = (one: Row): Finding => ({
+    subject: 'for fewer waits',
+    text: `with "overshoot: ${written(one.value)}", ${waitingText(one, row)} ${priceText(one, burst)}${isAboveQuarter(one.bound, burst) ? ' Headers are then only estimates, so clients that obey them can be refused.' : ''}`,
+  })
+  return [...(offered ? [offerOf(offered)] : []), { subject: 'recommendation', ...finding }].map(
+    (one) => ({ ...one, isConclusion: true }),
+  )
+}
 
+/** A quarter of the burst, or an exact rule if that saves few waits. `row` has the effect of the advice. */
+function recommend(
+  cluster: OwnCluster,
+  exact: Row,
+  quarter: Row,
+  options: StudyOptions,
+): { readonly row: Row; readonly finding: Finding } {
   const { counter, cost } = cluster.rule
-  const setting = { value: { tokens: cost, isPerNode: true }, nodes: exact.nodes } as const
-  const withoutHeaders = measure(cluster, { ...counter, hasNoHeaders: true }, setting, options)
-  if (counter.hasNoHeaders || !helps(withoutHeaders))
-    return { text: 'keep the rule exact, because no overshoot halves the checks that wait.' }
-  return {
-    text: `only owners know the numbers for the headers of this rule, so keep it exact if clients read them. With "headers: none" and this line, ${effect(withoutHeaders)}`,
-    code: `overshoot: ${written(setting.value)}`,
+  const burst = smallestBurst(counter.limits)
+  const advise = (row: Row, lead: string) => {
+    const ofWindow = row.boundDebtMs > 0 ? '' : ' A smaller number of tokens gives away less.'
+    const text = `${lead} ${waitingText(row, exact)} ${priceText(row, burst)}${ofWindow}`
+    return { row, finding: { text, code: `overshoot: ${ADVISED_OVERSHOOT.percent}%` } }
   }
+  const keepExact = (why: string) => ({
+    row: exact,
+    finding: { text: `keep the rule exact, because ${why}.` },
+  })
+  if (quarter.bound < cost) return keepExact('a quarter of its burst is less than one check')
+  if (saves(quarter, exact)) return advise(quarter, 'with this line, headers stay true, and')
+
+  const withoutHeaders = counter.hasNoHeaders
+    ? quarter
+    : measure(cluster, { ...counter, hasNoHeaders: true }, quarter, options)
+  if (!saves(withoutHeaders, quarter) || !saves(withoutHeaders, exact))
+    return keepExact('an overshoot with true headers lets almost as many checks wait')
+  return advise(
+    withoutHeaders,
+    'only owners know the numbers for the headers of this rule, so keep it exact if clients read them. With "headers: none" and this line,',
+  )
+}
+
+function saves(row: Row, other: Row): boolean {
+  return row.calmWaiting <= other.calmWaiting - GAIN_MIN
+}
+
+function waitingText(row: Row, other: Row): string {
+  return `${formatPercent(row.calmWaiting)} of the checks of calm keys wait with ${formatNumber(row.nodes)} nodes, instead of ${formatPercent(other.calmWaiting)}.`
+}
+
+function priceText({ bound, boundDebtMs }: Row, burst: number): string {
+  const debt = boundDebtMs > 0 ? `, and is then refused for ${debtText(boundDebtMs)}` : ''
+  return `At worst, a key exceeds its limit by ${formatNumber(bound)}, which is ${formatPercent(bound / burst)} of its burst${debt}.`
 }
 
 function debtText(ms: number): string {
@@ -249,7 +311,7 @@ function sizesFigure(rows: readonly Row[], values: readonly Value[]): Figure {
   return {
     id: 'overshoot',
     title: 'Checks of calm keys that wait for another node',
-    caption: 'An overshoot for each node grows with the cluster.',
+    caption: 'An overshoot for each node grows with the cluster. A total does not.',
     spec: lineChart({
       x: { title: 'nodes' },
       y: { title: '% of the checks' },

@@ -24,6 +24,7 @@ rules:
   - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
   - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
   - { name: quick, overshoot: 30%, limits: [{ rate: 20/s }] }
+  - { name: small, limits: [{ rate: 3/m }] }
   - { name: hourly, limits: [{ rate: 100/h }] }
   - { name: silent, overshoot: 3/node, headers: none, limits: [{ rate: 100/h }] }
   - { name: shaped, limits: [{ rate: 10/s, algorithm: leaky-bucket }] }
@@ -250,7 +251,7 @@ test('an overshoot lets fewer checks wait, and no key exceeds it', async () => {
       Number.parseFloat(`${cell}`),
     )
   const values = column('overshoot')
-  expect(values).toEqual([0, 1, 2, 4, 6, 10])
+  expect(values).toEqual([0, 1, 2, 4, 5, 6, 10])
   expect(report.findings?.[0]?.subject).toBe('at present, overshoot 6')
   expect(column('of calm keys')[0]).toBeGreaterThan(55)
   expect(column('of calm keys').at(-1)).toBeLessThan(5)
@@ -273,15 +274,15 @@ test('a range of sizes compares overshoots for each node, with the refusal that 
     label: 'of the demand',
     heading: 'of the busy key',
   })
-  expect(report.findings?.at(-1)?.code).toMatch(/^overshoot: \d\/node$/)
+  expect(report.findings?.at(-1)?.code).toBe('overshoot: 25%')
 })
 
 test.each(
   mainCases(1, [
-    ['hourly --nodes 9-10', /With "headers: none" and this line.* overshoot: 1\/node$/],
+    ['hourly --nodes 9-10', /With "headers: none" and this line.* overshoot: 25%$/],
     [
       'silent --nodes 9-10',
-      /at present, overshoot 3\/node.*recommendation: with this line.* overshoot: \d\/node$/,
+      /at present, overshoot 3\/node.*recommendation: with this line.* overshoot: 25%$/,
     ],
     ['shaped --nodes 3', /recommendation: keep the rule exact[^.]*\.$/],
   ]),
@@ -289,6 +290,30 @@ test.each(
   const { terminal } = await sim(`overshoot --rules RULES --rule ${options} --demand 1x`)
   expect(terminal.printed.join(' ').replace(/\s+/g, ' ')).toMatch(end)
 })
+
+test.each([
+  ['api --nodes 2', 'overshoot: 25%', undefined],
+  [
+    'api --nodes 6',
+    'overshoot: 25%',
+    /"overshoot: 1\/node".* by 5, which is 50% of its burst.*only estimates/,
+  ],
+  [
+    'small --nodes 3',
+    undefined,
+    /"overshoot: 1\/node".* by 2, which is 67% of its burst, and is then refused for 40 s/,
+  ],
+])(
+  'the rule %s gets the line %s, and an offer with its price only if many checks wait',
+  async (options, line, offer) => {
+    const { findings = [] } = await reportOf(
+      `overshoot --rules RULES --rule ${options} --for 10s --seeds 2`,
+    )
+    expect(findings.flatMap(({ code }) => code ?? [])).toEqual(line ? [line] : [])
+    const offers = findings.filter(({ subject }) => subject === 'for fewer waits')
+    expect(offers.map(({ text }) => text)).toEqual(offer ? [expect.stringMatching(offer)] : [])
+  },
+)
 
 test.each([
   ['overshoot --nodes 8-3', 'a rising range such as 10-80'],
