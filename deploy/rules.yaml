@@ -5,8 +5,8 @@ rules:
   # 100 tokens a second, at most 100 at once.
   - name: demo
     limits: [{ rate: 100/s, burst: 100 }]
-    # If a rule tolerates a few extra requests, this saves most checks the wait for another node:
-    # overshoot: 1/node
+    # Each node answers at once until a key has used a quarter of its burst.
+    overshoot: 25%
   # Five tries, then one every twelve seconds.
   - name: login
     limits: [{ rate: 5/m, burst: 5 }]

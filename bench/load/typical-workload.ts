@@ -4,7 +4,7 @@ import { KEYS, keyText, type Limit } from './workload.ts'
 // Customers come in groups that are alike. More load means more groups, so the share stays the same.
 
 /** No customer reaches the monthly quota, but each check counts for it. */
-export const TYPICAL_LIMIT: Limit = { perSecond: 100 / 60, burst: 20, perMonth: 100_000 }
+export const TYPICAL_LIMIT: Limit = { perSecond: 100 / 60, burst: 100, perMonth: 100_000 }
 
 /** What the `KEYS` customers of one group send together. */
 export const GROUP_PER_SECOND = 1_000

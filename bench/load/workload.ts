@@ -13,7 +13,7 @@ export interface Limit {
   readonly isLocal?: boolean
   /** Absent: busy keys get automatic leases. */
   readonly leases?: boolean
-  /** As in a rules file, such as `1/node`. Absent: the rule is exact. */
+  /** As in a rules file, such as `25%`. Absent: the rule is exact. */
   readonly overshoot?: string
 }
 

@@ -25,7 +25,7 @@ replicas: 3
 # rules:
 #   version: 1
 #   defaults: { on_partition: fair }
-#   rules: [{ name: per-user, limits: [{ rate: 100/m }], overshoot: 1/node }]
+#   rules: [{ name: per-user, limits: [{ rate: 100/m }], overshoot: 25% }]
 
 # A Job runs `weir rules check` before each installation and upgrade, which fails if the rules are invalid.
 # `kubectl logs job/NAME` shows the errors again.

@@ -35,5 +35,5 @@ weir:
     defaults: { on_partition: fair }
     rules:
       - name: per-user
-        limits: [{ rate: 100/m, burst: 20 }]
-        overshoot: 1/node
+        limits: [{ rate: 100/m }]
+        overshoot: 25%

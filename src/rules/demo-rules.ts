@@ -9,6 +9,8 @@ rules:
   # 100 tokens a second, at most 100 at once.
   - name: demo
     limits: [{ rate: 100/s, burst: 100 }]
+    # Each node answers at once until a key has used a quarter of its burst.
+    overshoot: 25%
   # Five tries, then one every twelve minutes.
   - name: login
     limits: [{ rate: 5/h, burst: 5 }]

@@ -59,7 +59,7 @@ test('the typical workload shows the refused share of all rounds together', () =
     { nodes: 3, load: '1,000/s', turns: { redis, list, sidecar: list, overshoot: list } },
   ])
   expect(table[3]).toBe('| 3 | 1,000/s | Weir, list of nodes | 20 (2.00×) | 0.5 | 2 | 10.0 | 2 |')
-  expect(table[5]).toContain('| Weir, sidecar, `overshoot: 1/node` | 20 (2.00×) |')
+  expect(table[5]).toContain('| Weir, sidecar, `overshoot: 25%` | 20 (2.00×) |')
 })
 
 test('a target is met up to its bound', () => {

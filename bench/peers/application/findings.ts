@@ -31,7 +31,7 @@ export interface ApplicationFindings {
 }
 
 /** The value that the manual recommends. */
-export const TYPICAL_OVERSHOOT = '1/node'
+export const TYPICAL_OVERSHOOT = '25%'
 
 export const TYPICAL_ROUTES = {
   redis: ROUTES.redis,

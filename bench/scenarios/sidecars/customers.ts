@@ -3,7 +3,7 @@ import type { CheckAnswer, Fleet, Pod } from './fleet.ts'
 
 /** What each rule has besides its limits. */
 export const RULE_SETTINGS = {
-  recommended: ['overshoot: 1/node', 'on_partition: fair'],
+  recommended: ['overshoot: 25%', 'on_partition: fair'],
   exact: [],
 } as const
 export type RuleSettings = keyof typeof RULE_SETTINGS

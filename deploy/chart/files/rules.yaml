@@ -5,7 +5,7 @@ rules:
   - name: demo
     limits: [{ rate: 100/s, burst: 100 }]
     # If a rule tolerates a few extra requests, this saves most checks the wait for another node:
-    # overshoot: 1/node
+    # overshoot: 25%
   # Five tries, then one every twelve seconds.
   - name: login
     limits: [{ rate: 5/m, burst: 5 }]

@@ -51,7 +51,7 @@ export class Api {
   /** As `helm template` and `kubectl apply`, without a check of the rules. */
   async apply({ rate = '100/s', sidecar = {} }: Settings = {}): Promise<void> {
     const rules = [
-      { name: 'steady', limits: [{ rate }], overshoot: '1/node' },
+      { name: 'steady', limits: [{ rate }], overshoot: '25%' },
       { name: 'quota', limits: [{ rate: `${QUOTA}/d`, burst: QUOTA }] },
     ]
     const values = { image: 'api:local', weir: { sidecar, rules: { rules } } }

@@ -1,7 +1,9 @@
+import { pino } from 'pino'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { ownProblems } from '../../../src/insight/health/doctor-checks.ts'
+import { isHealthy, ownProblems } from '../../../src/insight/health/doctor-checks.ts'
 import { checkOvershoot } from '../../../src/insight/health/overshoot-check.ts'
+import { OvershootLog } from '../../../src/runtime/status/noticeable-overshoots.ts'
 import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
 import { virtualClient } from '../../sdk/stores/virtual-client.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
@@ -106,11 +108,12 @@ test.each([10_000, 60_000])('the hits of a store are counted: %i ms', async (win
 })
 
 test.each([
-  ['free', 500],
-  ['pro', 5_000],
+  // A quarter of its burst is 2 tokens.
+  ['free', 500, 2],
+  ['pro', 5_000, 9],
 ])(
-  'the plan %s of the manual stays at the asked one of 10 nodes, with %i used',
-  async (plan, cost) => {
+  'the plan %s of the manual, with %i used, stays at %i of the 9 nodes beside the owner',
+  async (plan, cost, atOnce) => {
     const { cluster } = await start(10, parse(example('docs/tasks/plans.md', 'yaml')))
     const descriptor = (name: string) => (name === 'plan' ? plan : '2026-01-31')
     const check = { rule: 'api', key: cluster.keyOf('api', 1), descriptor }
@@ -120,10 +123,72 @@ test.each([
       await cluster.pause(1_000)
     }
     const deciders = []
-    for (let node = 2; node < 10; node++) {
+    for (const node of [0, 2, 3, 4, 5, 6, 7, 8, 9]) {
       await cluster.pause(3_000)
       deciders.push((await cluster.check(check, node)).decidedBy)
     }
-    expect(deciders).toEqual(Array(8).fill('at_once'))
+    expect(deciders.filter((one) => one === 'at_once')).toHaveLength(atOnce)
   },
 )
+
+const rulesWith = (rule: object) => ({
+  version: 1,
+  tiers: { small: { limits: [{ rate: '6/m' }] }, large: { limits: [{ rate: '100/m' }] } },
+  rules: [{ name: 'api', ...rule }],
+})
+const limited = (rate: string, overshoot: string | number, more = {}) =>
+  rulesWith({ limits: [{ rate, ...more }], overshoot })
+
+test.each([
+  ['25%', 3, limited('10/s', '25%')],
+  ['exactly a quarter', 3, limited('8/m', '1/node')],
+  ['a single node', 1, limited('3/m', '1/node')],
+  ['an overshoot without effect', 3, limited('3/m', 3, { algorithm: 'leaky-bucket' })],
+  ['a rule that is off', 3, rulesWith({ limits: [{ rate: '3/m' }], overshoot: 3, mode: 'off' })],
+])('customers do not notice %s', async (_, nodes, rules) => {
+  expect((await start(nodes, rules)).advice().result).toBe('pass')
+})
+
+test.each([
+  [
+    '4 nodes, a key can get 3 above the burst of 8,',
+    'write "overshoot: 25%"',
+    limited('8/m', '1/node'),
+  ],
+  ['get 26 above the burst of 100,', 'write "overshoot: 25%"', limited('100/m', '26%')],
+  ['get 3 above the burst of 3,', 'remove overshoot', limited('3/m', '1/node')],
+  [
+    'get 3 above the burst of 6 of tier small,',
+    'write "overshoot: 25%"',
+    rulesWith({ tier: '{descriptor.plan}', tier_default: 'large', overshoot: '1/node' }),
+  ],
+])('a healthy cluster gets the advice "%s": %s', async (numbers, remedy, rules) => {
+  const { cluster, advice } = await start(4, rules)
+  expect(advice()).toEqual({
+    result: 'warn',
+    detail: expect.stringContaining(numbers),
+    mend: expect.stringContaining(`rule api: ${remedy}`),
+  })
+  const status = cluster.node().status.node()
+  expect([isHealthy(status), ownProblems(status)]).toEqual([true, []])
+})
+
+test('the log says it once, when the cluster has grown and is calm', async () => {
+  const lines: object[] = []
+  const log = pino({}, { write: (line) => void lines.push(JSON.parse(line)) })
+  const cluster = await MemoryCluster.start(3, limited('8/m', '1/node'))
+  const { driver } = cluster.node()
+  const overshootLog = new OvershootLog(driver, log)
+  driver.onTick((nowMs) => overshootLog.tick(nowMs))
+  await cluster.pause(30_000)
+  expect(lines).toEqual([])
+  for (const pauseMs of [6_000, 6_000, 30_000, 30_000]) {
+    await cluster.add()
+    await cluster.pause(pauseMs)
+  }
+  await cluster.reload(limited('9/m', '1/node'))
+  await cluster.pause(30_000)
+  expect(lines).toMatchObject([
+    { event: 'overshoot_noticeable', rule: 'api', nodes: 6, bound: 5, burst: 8 },
+  ])
+})
