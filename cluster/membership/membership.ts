@@ -69,6 +69,8 @@ export class Membership {
   readonly #roster: Roster
   /** Peers with an open link. A link may open before the peer's member record is known. */
   readonly #links = new Set<NodeId>()
+  /** When a node with a new identity has last joined. */
+  #lastJoinMs = Number.NEGATIVE_INFINITY
   #linkedPeers = NO_MEMBERS
   #joiningPeers = NO_MEMBERS
   #leavingPeers = NO_MEMBERS
@@ -518,8 +520,20 @@ export class Membership {
     const { isHearsay, hasRestarted } = member
     this.#events.push({ type: 'member', id, name, state, ...(isHearsay && { isHearsay }) })
     // Only a new identity outvotes the dead. A node cannot tell whether its own one is new.
-    if (transition === 'joined' && !hasRestarted && id !== this.#self.id)
-      this.votes.onJoined((other) => this.record(other)?.state === 'dead')
+    if (transition === 'joined' && !hasRestarted && id !== this.#self.id) {
+      this.#lastJoinMs = nowMs
+      this.votes.outvote((other) => this.record(other)?.state === 'dead')
+    } else if (state === 'dead' && this.#wasSilentAtLastJoin(member))
+      this.votes.outvote((other) => other === id)
+  }
+
+  /**
+   * A pod can be replaced before it is declared dead. A node that never had a link to it does not know
+   * the votes yet, so it leaves the decision to its peers.
+   */
+  #wasSilentAtLastJoin({ record, wasLinked }: Member): boolean {
+    const contactMs = this.failureDetector.lastContactMs(record.id)
+    return wasLinked && contactMs !== undefined && contactMs < this.#lastJoinMs
   }
 
   /** Whether the counts follow this change of the ring by themselves, without anti-entropy. */

@@ -43,6 +43,7 @@ export class Votes {
   readonly #absent = new Map<NodeId, Vote>()
   readonly #vacant: number[] = []
   #parts = { present: 1, absent: 0, outvoted: 0 }
+  #outvotedCount = 0
 
   get presentMembers(): Iterable<NodeId> {
     return this.#present
@@ -50,6 +51,10 @@ export class Votes {
 
   get absentMembers(): Iterable<NodeId> {
     return this.#absent.keys()
+  }
+
+  get outvotedCount(): number {
+    return this.#outvotedCount
   }
 
   set(id: NodeId, attendance: Attendance): void {
@@ -94,10 +99,10 @@ export class Votes {
    * A majority that gets a new member adopts itself as the membership (dynamic voting, Jajodia and
    * Mutchler 1990). So pods that are lost and replaced one after the other never add up to a majority.
    */
-  onJoined(isDead: (id: NodeId) => boolean): void {
+  outvote(isReplaced: (id: NodeId) => boolean): void {
     if (!this.hasMajority) return
     for (const [id, { part }] of this.#absent)
-      if (isDead(id)) this.#absent.set(id, { part, isOutvoted: true })
+      if (isReplaced(id)) this.#absent.set(id, { part, isOutvoted: true })
     this.#sum()
   }
 
@@ -134,6 +139,7 @@ export class Votes {
     const outvoted = sum(votes.map(({ part, isOutvoted }) => (isOutvoted ? part : 0)))
     const present = Math.max(VOTE_PRECISION, 1 - absent - sum(this.#vacant))
     this.#parts = { present, absent, outvoted }
+    this.#outvotedCount = votes.filter(({ isOutvoted }) => isOutvoted).length
   }
 }
 

@@ -19,7 +19,8 @@ import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from
  * | `fair`     | full, but share W for keys that have run into a limit                          ||
  *
  * Under `fair`, a majority that misses only one member has the full limit for all keys, because that member
- * is nearly always a lost machine.
+ * is nearly always a lost machine. Members that a majority has outvoted count as replaced: they are neither
+ * missed nor part of a share.
  */
 export type PartitionPolicy = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 
@@ -44,7 +45,14 @@ export interface ReachableMembers {
   /** The same as weights by demand. Absent if all members have equal weights. */
   readonly demandShare?: PartitionShare
   /** Replaces both if nodes have joined or left this side. */
-  readonly votes?: { readonly share: PartitionShare; readonly hasMajority: boolean }
+  readonly votes?: {
+    readonly share: PartitionShare
+    readonly hasMajority: boolean
+    /** Default: `share`. */
+    readonly shareWithoutOutvoted?: PartitionShare
+  }
+  /** How many of the unreached members are outvoted. Default: none. */
+  readonly outvoted?: number
   /** Default: `PARTITION_HOLD_MS`. */
   readonly holdMs?: number
   /** True if all unreached members are `presumed ended`. `majority` and `fair` then act like `open`. */
@@ -80,10 +88,11 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
       return isAboveHalf ? { type: 'full' } : { type: 'closed' }
     case 'share':
       return share
-    case 'fair':
-      if (reach.arePresumedEnded || (hasMajority && members - reached === 1))
-        return { type: 'full' }
-      return { type: 'fair', share: weight }
+    case 'fair': {
+      const missed = members - reached - (reach.outvoted ?? 0)
+      if (reach.arePresumedEnded || missed <= (hasMajority ? 1 : 0)) return { type: 'full' }
+      return { type: 'fair', share: votes?.shareWithoutOutvoted ?? weight }
+    }
     case 'majority':
       if (reach.arePresumedEnded) return { type: 'full' }
       return hasMajority && partitionedForMs >= holdMs ? { type: 'full' } : share

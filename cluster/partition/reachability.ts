@@ -109,6 +109,7 @@ export class Reachability {
     if (unreachable.size === 0) return counts
     const isZone = membership.mode.isLarge && this.#zones.areInOne(unreachable.keys())
     const votes = this.#votesOf(counts)
+    const { outvotedCount: outvoted } = membership.votes
     const arePresumedEnded =
       counts.members - counts.reached === unreachable.size &&
       [...unreachable.keys()].every((id) => membership.standing(id) === 'presumed ended')
@@ -117,6 +118,7 @@ export class Reachability {
       ...(arePresumedEnded && { arePresumedEnded }),
       ...(isZone && { holdMs: ZONE_HOLD_MS }),
       ...(votes && { votes }),
+      ...(outvoted > 0 && { outvoted }),
     }
   }
 
@@ -144,14 +146,21 @@ export class Reachability {
     if (equalsCounting) return undefined
     // The corrected odds are `reached / others`, so the share below is odds / (odds + 1).
     const reached = others * correction * odds(counts.demandShare ?? counts)
-    // Rounds down, so that all shares sum to at most 1. The 0.01 keeps 1999.9999 from losing a part.
-    const parts = Math.floor((SHARE_PARTS * reached) / (reached + others) + 0.01)
-    const share = { reached: Math.max(1, parts), members: SHARE_PARTS }
-    return { share, hasMajority: isMajority({ reached, others, against }) }
+    return {
+      share: shareOf(reached, others),
+      hasMajority: isMajority({ reached, others, against }),
+      shareWithoutOutvoted: shareOf(reached, against),
+    }
   }
 }
 
 const SHARE_PARTS = 6_000
+
+/** Rounds down, so that all shares sum to at most 1. The 0.01 keeps 1999.9999 from losing a part. */
+function shareOf(reached: number, others: number): PartitionShare {
+  const parts = Math.floor((SHARE_PARTS * reached) / (reached + others) + 0.01)
+  return { reached: Math.max(1, parts), members: SHARE_PARTS }
+}
 
 /** The weight of this side, divided by that of the others. */
 function odds({ reached, members }: PartitionShare): number {

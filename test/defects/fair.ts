@@ -1,4 +1,5 @@
 import type { Defect } from './defect.ts'
+import { FLEET_DAY } from './fleets.ts'
 
 /** The experiments of the swarm whose customers stay within their limits. */
 export const HONEST_SWARM = 'swarm with honest customers'
@@ -17,6 +18,24 @@ export const FAIR: readonly Defect[] = [
     ],
     scenarios: [HONEST_SWARM],
     invariant: 49,
+  },
+  {
+    name: 'replaced-pods-still-missed',
+    breaks: 'under `fair`, lost pods keep their shares although new ones have replaced them',
+    edits: [
+      {
+        file: 'cluster/partition/partition-policy.ts',
+        find: 'reach.arePresumedEnded || missed <= (hasMajority ? 1 : 0)',
+        replace: 'members - reached <= (hasMajority ? 1 : 0)',
+      },
+      {
+        file: 'cluster/partition/reachability.ts',
+        find: 'shareOf(reached, against)',
+        replace: 'shareOf(reached, others)',
+      },
+    ],
+    scenarios: [FLEET_DAY],
+    invariant: 14,
   },
   {
     name: 'takeover-at-highest-level',

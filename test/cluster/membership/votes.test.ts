@@ -8,7 +8,7 @@ function side(members: number) {
   const set = (from: number, to: number, standing: Attendance) => {
     for (let at = from; at < to; at++) {
       votes.set(`n${at}` as NodeId, standing)
-      if (standing === 'present' && at >= members) votes.onJoined(() => true)
+      if (standing === 'present' && at >= members) votes.outvote(() => true)
     }
   }
   const share = (present: number) => {

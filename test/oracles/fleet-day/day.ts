@@ -224,6 +224,7 @@ class Day {
     this.#vanish(pods, false)
     world.runFor(14_000)
     this.#accounts.isPaused = false
+    const started = world.nodeIds.length
     this.#change(2)
     for (const id of ready) {
       const { reached, members } = this.#reach(id)
@@ -234,6 +235,7 @@ class Day {
       )
     }
     world.runFor(11_000)
+    if (world.nodeIds.length > started) for (const id of ready) this.#expectFairShare(id, 1)
     this.#platform.lingering.clear()
     world.runFor(15_000)
   }
@@ -294,6 +296,17 @@ class Day {
       (type === 'full') === right > 0.5,
       'shares',
       `${id} is ${type} with the share ${right}`,
+    )
+    if (right <= 0.5) this.#expectFairShare(id, right)
+  }
+
+  /** What a key that has run into its limit gets under `fair`. */
+  #expectFairShare(id: NodeId, right: number): void {
+    const share = limitFraction(partitionLimit('fair', this.#reach(id)), true)
+    this.#expect(
+      Math.abs(share - right) < 0.001,
+      'shares',
+      `under fair, ${id} has the share ${share}, not ${right}`,
     )
   }
 
