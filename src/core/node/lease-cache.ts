@@ -38,6 +38,8 @@ interface LeaseSlot {
   windowStartMs: number
   demand: number
   previousDemand: number
+  /** The highest cost in the current window, and at least 1. */
+  costMax: number
   /** The checks of both windows. A quarter of earlier ones counts, so that a short gap is no pause. */
   checks: number
   previousChecks: number
@@ -191,6 +193,7 @@ export class LeaseCache {
       windowStartMs: nowMs,
       demand: 0,
       previousDemand: 0,
+      costMax: 1,
       checks: 0,
       previousChecks: 0,
       pauseMs: 0,
@@ -227,15 +230,21 @@ function isExpired({ remaining, expiresAtMs }: HeldLease, nowMs: number): boolea
   return remaining === 0 || nowMs >= expiresAtMs
 }
 
+/**
+ * The costliest check of a window counts as one token: it may not come again, and a lease for it would be
+ * lost. So the costs 1, 90, 1 are a demand of 3, and 10, 10, 10 one of 21.
+ */
 function recordDemand(slot: LeaseSlot, cost: number, nowMs: number): void {
   const windows = Math.floor((nowMs - slot.windowStartMs) / LEASE_MS)
   if (windows > 0) {
     slot.previousDemand = windows === 1 ? slot.demand : 0
     slot.previousChecks = windows === 1 ? Math.max(slot.checks, slot.previousChecks >> 2) : 0
     slot.demand = slot.checks = 0
+    slot.costMax = 1
     slot.windowStartMs += windows * LEASE_MS
   }
-  slot.demand += cost
+  slot.demand += Math.min(cost, slot.costMax)
+  slot.costMax = Math.max(cost, slot.costMax)
   slot.checks += 1
 }
 

@@ -35,6 +35,18 @@ describe('LeaseCache', () => {
     expect(cacheWithDemand(4, 1_000).tokensToRequest(...KEY, 1_000)).toBeUndefined()
   })
 
+  test.for([
+    { before: [90], costs: [1, 1, 1, 1, 1], tokens: 5 },
+    { before: [], costs: [1, 1, 90, 1, 1], tokens: 5 },
+    { before: [90], costs: [1, 1, 1, 1, 90], tokens: 5 },
+    { before: [], costs: [10, 10, 10, 10, 10], tokens: 41 },
+  ])('requests nothing for the costliest check: $before, then $costs', (one) => {
+    const leases = new LeaseCache(16)
+    for (const cost of one.before) leases.spend(...KEY, cost, OWNER, 1_000 - LEASE_MS)
+    for (const cost of one.costs) leases.spend(...KEY, cost, OWNER, 1_000)
+    expect(leases.tokensToRequest(...KEY, 1_000)).toBe(one.tokens)
+  })
+
   test('spends the lease token by token and returns the remaining tokens', () => {
     const leases = cacheWithDemand(40, 1_000)
     expect(leases.tokensToRequest(...KEY, 1_000)).toBe(40)
