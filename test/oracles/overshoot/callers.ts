@@ -202,7 +202,8 @@ class Retrier extends Caller {
 /**
  * A node that has not yet heard that a key is near its limit still answers with an estimate. So a caller whose
  * costs vary may be refused after an estimate, if the call costs more than the owner's last answer has allowed.
- * While a key is not near, the owner vouches for half of the burst only.
+ * While a key is not near, the owner vouches for half of the burst only. This oracle excuses such a refusal only
+ * for a call that costs half of the burst or more.
  */
 class HeaderReader extends Caller {
   #last: { readonly text: string; readonly isAtOnce: boolean } | undefined
@@ -233,7 +234,8 @@ class HeaderReader extends Caller {
   #onRefusal(nowMs: number): void {
     this.tally.refusals += 1
     const mayBeEstimate = this.#last?.isAtOnce || this.cost > this.burst / 2
-    if (mayBeEstimate && this.cost > this.#vouched) this.tally.dearerAfterEstimate += 1
+    const isDear = this.cost > this.#vouched && this.cost >= Math.floor(this.burst / 2)
+    if (mayBeEstimate && isDear) this.tally.dearerAfterEstimate += 1
     else this.report(21, `is refused ${this.cost} after ${JSON.stringify(this.#last)}`, nowMs)
   }
 }
