@@ -7,7 +7,7 @@ const PRODUCT_IMPORT = /^import \{([^}]*)\} from '(?:\.\.\/)+(?:src|cluster|crdt
 /** These functions find or decode what a node holds. None says what it should hold or answer. */
 const READERS = [
   ...['limitsName', 'ruleOfLimitsName', 'ruleOfSharedTable', 'digestBucketOf'],
-  ...['sliceAt', 'startOfIncarnation', 'compareStamps', 'Placement'],
+  ...['sliceAt', 'startOfIncarnation', 'debtActorsOf', 'compareStamps', 'Placement'],
 ]
 
 const ALLOWED_IN: Readonly<Record<string, readonly string[]>> = {
