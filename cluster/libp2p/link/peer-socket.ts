@@ -6,6 +6,7 @@ import { Keepalive, type KeepaliveMode } from './keepalive.ts'
 import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
+const RESOLVED = Promise.resolve()
 
 /** A direct socket between two peers that carries only their frames; see `openDirectSocket`. */
 export class PeerSocket implements PeerChannel {
@@ -105,14 +106,22 @@ export class PeerSocket implements PeerChannel {
     }
   }
 
-  /** Combines all frames of one event loop turn into one write, because the cost is per write. */
+  /**
+   * Combines all frames of one event loop turn into one write, because the cost is per write. That includes
+   * frames that follow after promises: gossipsub signs a round in this way, which then leaves with its heartbeat.
+   */
   #corkWrites(): void {
     if (this.#isCorked) return
     this.#isCorked = true
     this.#socket.cork()
-    process.nextTick(() => {
-      this.#isCorked = false
-      this.#socket.uncork()
-    })
+    void RESOLVED.then(this.#uncorkAfterPromises)
+  }
+
+  /** Node runs such a callback only when no promise has work left. */
+  readonly #uncorkAfterPromises = () => process.nextTick(this.#uncork)
+
+  readonly #uncork = () => {
+    this.#isCorked = false
+    this.#socket.uncork()
   }
 }

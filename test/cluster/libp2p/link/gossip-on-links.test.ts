@@ -1,3 +1,4 @@
+import { Socket } from 'node:net'
 import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import { afterEach, expect, test, vi } from 'vitest'
 import { GossipOnLinks } from '../../../../cluster/libp2p/link/gossip-on-links.ts'
@@ -23,14 +24,15 @@ async function startPair() {
   const onFrame = vi.spyOn(GossipOnLinks.prototype, 'onFrame')
   const sender = await transports.start('sender')
   new Recorder(sender)
-  const recorder = new Recorder(await transports.start('peer', { seeds: sender.addresses }))
+  const peer = await transports.start('peer', { seeds: sender.addresses })
+  const recorder = new Recorder(peer)
   await until('gossip arrives on the link', () => {
     sender.broadcast(Buffer.from('probe'))
     return onFrame.mock.calls.length > 0
   })
   const heard = () => recorder.frames.map(({ frame }) => Buffer.from(frame).toString())
   const broadcast = (text: string) => sender.broadcast(new TextEncoder().encode(text))
-  return { onFrame, heard, broadcast }
+  return { onFrame, heard, broadcast, sender, peer }
 }
 
 const contains = (frame: Uint8Array, text: string) => Buffer.from(frame).includes(text)
@@ -42,6 +44,26 @@ test('a broadcast arrives on the link, and only once', async () => {
   await until('both have arrived', () => heard().includes('second'))
   expect(heard().filter((text) => text !== 'probe')).toEqual(['first', 'second'])
   expect(onFrame.mock.calls.filter(([, frame]) => contains(frame, 'first'))).toHaveLength(1)
+})
+
+test('a broadcast shares its write with the frames of its turn', async () => {
+  const { heard, broadcast, sender, peer } = await startPair()
+  const writes: Buffer[] = []
+  const prototype = Socket.prototype as Required<Socket>
+  const { _writev } = prototype
+  vi.spyOn(prototype, '_writev').mockImplementation(function (this: Socket, chunks, done) {
+    writes.push(Buffer.concat(chunks.map(({ chunk }) => chunk)))
+    _writev.call(this, chunks, done)
+  })
+  // As in a node, whose ticks do not run within a promise.
+  setImmediate(() => {
+    sender.send(peer.self, Buffer.from('heartbeat'))
+    broadcast('round')
+  })
+  await until('it has arrived', () => heard().includes('round'))
+  expect(writes.filter((one) => contains(one, 'heartbeat') && contains(one, 'round'))).toHaveLength(
+    1,
+  )
 })
 
 test('a message that was changed on its way, or cannot be read, is ignored', async () => {
