@@ -3,7 +3,12 @@ import { type GossipsubEvents, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { RPC } from '@chainsafe/libp2p-gossipsub/message'
 import type { PeerId, PubSub } from '@libp2p/interface'
 import type { GossipOnLinks } from './link/gossip-on-links.ts'
-import { GOSSIP_RPC_BYTES_MAX, IWANT_MESSAGES_MAX, OVERLAY_REST_MS } from './resource-limits.ts'
+import {
+  GOSSIP_IDS_MAX,
+  GOSSIP_RPC_BYTES_MAX,
+  IWANT_MESSAGES_MAX,
+  OVERLAY_REST_MS,
+} from './resource-limits.ts'
 
 export interface GossipOptions {
   readonly topic: string
@@ -28,8 +33,8 @@ const RPC_LIMITS = {
   maxSubscriptions: 128,
   maxMessages: 1_024,
   maxControlMessages: 1_024,
-  maxIhaveMessageIDs: 5_000,
-  maxIwantMessageIDs: 5_000,
+  maxIhaveMessageIDs: GOSSIP_IDS_MAX,
+  maxIwantMessageIDs: GOSSIP_IDS_MAX,
   maxIdontwantMessageIDs: 512,
   maxPeerInfos: 16,
 }

@@ -124,6 +124,8 @@ export const GOSSIP_RPC_BYTES_MAX = 4 * 1024 * 1024
  * frames, with their signatures, take half of an RPC.
  */
 export const IWANT_MESSAGES_MAX = 32
+/** Maximum number of ids in one announcement or request of gossipsub. One with more is ignored. */
+export const GOSSIP_IDS_MAX = 5_000
 
 /**
  * A peer that has sent nothing for this many gossip intervals gets no gossip until it sends again.

@@ -4,10 +4,14 @@ import type { PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
-import { GOSSIP_RPC_BYTES_MAX } from '../resource-limits.ts'
+import { GOSSIP_IDS_MAX, GOSSIP_RPC_BYTES_MAX } from '../resource-limits.ts'
 
-/** Gossipsub 1.2, at a node that also reads its messages on links. */
-const PROTOCOL = '/weir/meshsub/1.2.0'
+/** Gossipsub 1.2, at a node that also reads its messages on links. Since 0.8.0, it reads announcements there, too. */
+const MESSAGES_PROTOCOL = '/weir/meshsub/1.2.0'
+const PROTOCOL = '/weir/meshsub-ihave/1.2.0'
+/** The topic of a frame that contains an announcement: the ids of the messages that its sender has. */
+const ANNOUNCEMENT_TOPIC = 'ihave'
+const NO_CONTROL = { ihave: [], iwant: [], graft: [], prune: [], idontwant: [] }
 
 /** What a tiny frame counts as in a backlog, so that their number is limited, too. */
 const COUNTED_BYTES_MIN = 256
@@ -19,6 +23,7 @@ interface Gossipsub {
   readonly streamsOutbound: ReadonlyMap<string, { readonly protocol: string }>
   sendRpc(peer: string, rpc: RPC): boolean
   handleReceivedMessage(from: PeerId, message: RPC.Message): Promise<void>
+  handleControlMessage(from: string, control: RPC.ControlMessage): Promise<void>
 }
 
 interface Backlog {
@@ -29,7 +34,8 @@ interface Backlog {
 /**
  * Carries the messages of gossipsub on the links. Gossipsub still signs and verifies them, chooses
  * their receivers and relays them. But they skip Yamux, Noise and the cipher of the shared key, which
- * take more processor time than all of that. Subscriptions and control messages stay on its streams.
+ * take more processor time than all of that. So do its announcements. Subscriptions and other control messages
+ * stay on its streams.
  */
 export class GossipOnLinks {
   /** Returns false if the link cannot take the frame. Gossipsub then uses its stream. */
@@ -48,12 +54,12 @@ export class GossipOnLinks {
   attach(service: unknown): void {
     const pubsub = service as Gossipsub
     this.#pubsub = pubsub
-    pubsub.multicodecs.unshift(PROTOCOL)
+    pubsub.multicodecs.unshift(PROTOCOL, MESSAGES_PROTOCOL)
     const { sendRpc } = pubsub
     pubsub.sendRpc = (peer, rpc) => {
-      const readsLinks = pubsub.streamsOutbound.get(peer)?.protocol === PROTOCOL
-      const frame = readsLinks ? this.#frameOf(rpc) : undefined
-      const isSent = frame !== undefined && this.send(peer as NodeId, frame)
+      const frame = this.#frameOf(rpc, pubsub.streamsOutbound.get(peer)?.protocol)
+      const fits = frame !== undefined && frame.byteLength <= FRAME_BYTES_MAX
+      const isSent = fits && this.send(peer as NodeId, frame)
       return isSent || sendRpc.call(pubsub, peer, rpc)
     }
   }
@@ -69,14 +75,21 @@ export class GossipOnLinks {
     if (known === undefined) void this.#workOff(peer, backlog)
   }
 
-  /** Undefined unless the RPC is a single message that fits into a frame. */
-  #frameOf({ messages, subscriptions, control }: RPC): Uint8Array | undefined {
+  /** Undefined unless the RPC is a single message or announcement, which the peer reads on its link. */
+  #frameOf({ messages, subscriptions, control }: RPC, protocol = ''): Uint8Array | undefined {
+    if (protocol !== PROTOCOL && protocol !== MESSAGES_PROTOCOL) return undefined
+    const controls = Object.values(control ?? {}).flat()
+    if (messages.length + subscriptions.length + controls.length !== 1) return undefined
+    const announcement = control?.ihave[0]
+    if (announcement !== undefined && protocol === PROTOCOL) {
+      const data = RPC.ControlIHave.encode(announcement)
+      return RPC.Message.encode({ topic: ANNOUNCEMENT_TOPIC, data })
+    }
     const [message] = messages
-    if (message === undefined || messages.length + subscriptions.length > 1) return undefined
-    if (control !== undefined) return undefined
+    if (message === undefined || control !== undefined) return undefined
     if (this.#last?.message !== message)
       this.#last = { message, frame: RPC.Message.encode(message) }
-    return this.#last.frame.byteLength <= FRAME_BYTES_MAX ? this.#last.frame : undefined
+    return this.#last.frame
   }
 
   /** One message of a peer in each turn of the event loop, so that the node answers checks in between. */
@@ -93,7 +106,16 @@ export class GossipOnLinks {
 
   async #deliver(peer: NodeId, frame: Uint8Array): Promise<void> {
     const message = RPC.Message.decode(frame)
-    if (this.#pubsub === undefined || message.topic !== this.#topic) return
+    if (this.#pubsub === undefined) return
+    if (message.topic === ANNOUNCEMENT_TOPIC && message.data !== undefined) {
+      const limits = { messageIDs: GOSSIP_IDS_MAX }
+      const ihave = [RPC.ControlIHave.decode(message.data, { limits })]
+      // Gossipsub would keep a count for a peer that it has removed.
+      if (this.#pubsub.peers.has(peer))
+        await this.#pubsub.handleControlMessage(peer, { ...NO_CONTROL, ihave })
+      return
+    }
+    if (message.topic !== this.#topic) return
     const from = this.#pubsub.peers.get(peer) ?? peerIdFromString(peer)
     await this.#pubsub.handleReceivedMessage(from, message)
   }

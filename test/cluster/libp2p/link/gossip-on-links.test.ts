@@ -8,6 +8,7 @@ import {
   GOSSIP_QUEUED_BYTES_MAX,
   GOSSIP_RPC_BYTES_MAX,
 } from '../../../../cluster/libp2p/resource-limits.ts'
+import type { Libp2pTransport } from '../../../../cluster/libp2p/transport.ts'
 import { FRAME_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
@@ -33,6 +34,23 @@ async function startPair() {
   const heard = () => recorder.frames.map(({ frame }) => Buffer.from(frame).toString())
   const broadcast = (text: string) => sender.broadcast(new TextEncoder().encode(text))
   return { onFrame, heard, broadcast, sender, peer }
+}
+
+/** Each of them has peers outside of its mesh. */
+async function startSix() {
+  const names = ['author', 'b', 'c', 'd', 'e', 'f']
+  // No peer sends heartbeats, and none may count as silent.
+  const nodes = await Promise.all(names.map((name) => transports.start(name)))
+  const recorders = nodes.map((node) =>
+    Object.assign(new Recorder(node), { isSilent: () => false }),
+  )
+  for (const node of nodes) for (const { self, addresses } of nodes) node.addPeer(self, addresses)
+  const sendGossip = vi.spyOn(Links.prototype, 'sendGossip')
+  await until('all have connections for gossipsub', () => {
+    for (const node of nodes) node.broadcast(Buffer.from('probe'))
+    return new Set(sendGossip.mock.contexts).size === nodes.length
+  })
+  return { nodes, recorders }
 }
 
 const contains = (frame: Uint8Array, text: string) => Buffer.from(frame).includes(text)
@@ -99,6 +117,44 @@ test('a peer that does not offer it gets gossip on the stream of libp2p', async 
     return recorder.isLinked(sender.self) && recorder.frames.length > 3
   })
   expect(sendGossip).not.toHaveBeenCalled()
+})
+
+test('announcements use the links, and bring a message that the mesh has lost', async () => {
+  const { nodes, recorders } = await startSix()
+  const [author] = nodes as [Libp2pTransport]
+  const { send } = PeerSocket.prototype
+  let announcements = 0
+  // Only the stream of libp2p still carries messages, and only a request puts one there.
+  vi.spyOn(PeerSocket.prototype, 'send').mockImplementation(function (this: PeerSocket, ...args) {
+    if (!contains(args[0], 'ihave')) return true
+    announcements += 1
+    return send.apply(this, args)
+  })
+  await until('a peer has requested a message', () => {
+    author.broadcast(new TextEncoder().encode('lost'))
+    return recorders.some(({ frames }) => frames.some(({ frame }) => contains(frame, 'lost')))
+  })
+  expect(announcements).toBeGreaterThan(0)
+})
+
+test.each([
+  ['/weir/meshsub-ihave/1.2.0', ['link', 'link']],
+  ['/weir/meshsub/1.2.0', ['link', 'stream']],
+  ['/meshsub/1.2.0', ['stream', 'stream']],
+])('a peer with %s gets a message and an announcement by %j', (protocol, expected) => {
+  const ways: string[] = []
+  const gossip = new GossipOnLinks('topic')
+  gossip.send = () => ways.push('link') > 0
+  const pubsub = {
+    multicodecs: [],
+    streamsOutbound: new Map([['peer', { protocol }]]),
+    sendRpc: (_peer: string, _rpc: object) => ways.push('stream'),
+  }
+  gossip.attach(pubsub)
+  pubsub.sendRpc('peer', { subscriptions: [], messages: [{ topic: 'topic' }] })
+  const ihave = [{ topicID: 'topic', messageIDs: [Uint8Array.of(1)] }]
+  pubsub.sendRpc('peer', { subscriptions: [], messages: [], control: { ihave, graft: [] } })
+  expect(ways).toEqual(expected)
 })
 
 test('a backlog above its limit is dropped', async () => {
