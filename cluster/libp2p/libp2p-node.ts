@@ -87,8 +87,8 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
         maxStreamWindowSize: 256 * 1024,
         maxInboundStreams: 64,
         maxOutboundStreams: 64,
-        // libp2p's pings already keep the connection alive.
-        enableKeepAlive: false,
+        enableKeepAlive: true,
+        keepAliveInterval: PING_INTERVAL_MS,
       }),
     ],
     ...(keys.all.length > 0 && { connectionProtector: protector.create }),
@@ -113,11 +113,12 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
     // By default, the entry of a connected peer expires after six hours. Gossipsub would then not learn
     // that the peer disconnects.
     peerStore: { maxPeerAge: Number.POSITIVE_INFINITY },
-    // A ping needs a stream, which costs 0.7 ms. Heartbeats and keepalives detect failures faster.
-    connectionMonitor: { pingInterval: PING_INTERVAL_MS },
+    // Each of its pings opens a stream and updates the peer store. A ping of Yamux is one frame.
+    connectionMonitor: { enabled: false },
     services: {
       // Gossipsub uses it to learn which peers support gossipsub.
       identify: identify(),
+      // Nodes of 0.7.0 send such pings.
       ping: ping(),
       pubsub: createGossipsub(options),
       listening: (components: {

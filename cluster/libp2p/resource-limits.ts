@@ -151,8 +151,8 @@ export const PEER_BLOCK_MS = 60_000
 export const BLOCKLIST_PEERS_MAX = 1_024
 
 /**
- * Interval of libp2p's pings. They find a lost connection beside a direct socket that still works.
- * Until then, anti-entropy replaces its gossip.
+ * Interval of the pings of Yamux. They keep a connection of libp2p open. An unanswered one is not repeated,
+ * so libp2p closes the connection as idle after two minutes. The gossip on the link continues meanwhile.
  */
 export const PING_INTERVAL_MS = 30_000
 

@@ -1,9 +1,11 @@
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, createServer, Socket } from 'node:net'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
+import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Libp2pNode } from '../../../cluster/libp2p/libp2p-node.ts'
+import { PING_INTERVAL_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import { createIdentity, nodeIdOf } from '../../../cluster/libp2p/security/identity.ts'
 import { HostilePeers, TOPIC } from '../../support/network/hostile-peer.ts'
 
@@ -47,6 +49,18 @@ test('nothing remains of a peer that has left', async () => {
     subscribers: gossip.getSubscribers(TOPIC).length,
     scores: gossip.score.size,
   }).toEqual({ stored: 0, subscribers: 0, scores: 0 })
+})
+
+test('an idle connection carries pings, but opens no streams for them', async () => {
+  const [node] = await connectedPair()
+  await vi.advanceTimersByTimeAsync(PING_INTERVAL_MS / 2)
+  const newStream = vi.spyOn(node.getConnections()[0] as Connection, 'newStream')
+  const write = vi.spyOn(Socket.prototype, 'write')
+  onTestFinished(() => write.mockRestore())
+  await vi.advanceTimersByTimeAsync(PING_INTERVAL_MS)
+  expect(newStream).not.toHaveBeenCalled()
+  const isOnLoopback = (socket: unknown) => (socket as Socket).remoteAddress === '127.0.0.1'
+  expect(write.mock.contexts.filter(isOnLoopback).length).toBeGreaterThan(1)
 })
 
 test('nothing remains of a peer that never answered', async () => {
