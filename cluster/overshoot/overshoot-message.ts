@@ -112,6 +112,9 @@ export interface OvershootSyncMessage {
 
   /** Whether all members have made room for the sender in their totals. Absent in release 0.7.0. */
   readonly hasSeat?: boolean | undefined
-  /** Whether the sender holds no more of any key than its part under `terms`, and knows no node that is leaving. */
+  /**
+   * Whether the sender holds no more of any key than its part under `terms`, and the same is true of each
+   * node that it sees leaving. At the stage `left`, that part is 0.
+   */
   readonly hasMadeRoom?: boolean | undefined
 }

@@ -70,3 +70,22 @@ test('a new node admits nothing at once until the others hold no more than their
   expect(Math.max(...roomOfNewNode)).toBe(0)
   expect(cluster.check(n4, { key: cluster.keyOwnedBy(n2), cost: 4 }).decidedBy).toBe('at_once')
 })
+
+test('a node that is leaving keeps a new one waiting only while it holds tokens', () => {
+  const { cluster, key, room, leave } = start()
+  leave(n4)
+  cluster.advance(1_000)
+  cluster.kill(n4)
+  cluster.advance(3_000)
+  expect(cluster.check(n3, { key, cost: 6 }).decidedBy).toBe('at_once')
+  // The acknowledgement is late.
+  cluster.network.clog(n1, n3, 700)
+  leave(n3)
+  cluster.start(n4)
+  cluster.advance(690)
+  expect(room(n4)).toBe(0)
+  cluster.advance(2_000)
+  expect(cluster.node(n2).replica.membership.leavingPeers()).toEqual([n3])
+  expect(room(n4)).toBeGreaterThan(0)
+  expect(room(n2) + room(n4)).toBeLessThanOrEqual(TOTAL)
+})

@@ -94,6 +94,11 @@ export class OvershootPeer {
     return this.#received?.stage === 'left'
   }
 
+  /** Whether it has left, and owners have acknowledged all that it has admitted. */
+  get holdsNothing(): boolean {
+    return this.hasLeft && this.#received?.hasMadeRoom === true
+  }
+
   isSettled(own: OwnState): boolean {
     const stage = this.#lastUnder(own)?.stage
     return stage === 'settled' || stage === 'permitting'
@@ -289,7 +294,7 @@ export class OvershootPeer {
     const last = this.#sent
     // Epochs only renew permissions, which a node that has left neither gives nor needs. In a scale-in,
     // each leave would otherwise cause a message between all pairs of nodes.
-    if (stage === 'left') return last?.stage !== stage
+    if (stage === 'left') return last?.stage !== stage || last.hasMadeRoom !== hasMadeRoom
     if (this.hasLeft && last?.extent === extent) return false
     return (
       last?.receiverEpoch !== this.epoch ||

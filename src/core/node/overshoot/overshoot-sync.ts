@@ -135,7 +135,9 @@ export class OvershootSync implements OvershootPeers {
   #beginEpoch(nowMs: number): void {
     const [{ epochs }, { membership }] = [this, this.#replica]
     const left = epochs.begin(membership.placement, this.rules ?? 0, this.seat.place(), nowMs)
-    this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present, hasMadeRoom: false }
+    // A node that has left admits nothing, so it never holds tokens again.
+    const hasMadeRoom = this.#own.stage === 'left' && this.#own.hasMadeRoom
+    this.#own = { ...this.#own, terms: epochs.terms, epoch: epochs.present, hasMadeRoom }
     this.#progress = 'reporting'
     if (left.length > 0) this.#lister.isScanDue = true
     for (const id of left) this.#onLeftRing(id, nowMs)
@@ -174,20 +176,26 @@ export class OvershootSync implements OvershootPeers {
   }
 
   #advanceSeat(nowMs: number): void {
-    const [{ epochs, seat }, { membership }] = [this, this.#replica]
+    const { epochs, seat } = this
     const [place, former] = [seat.place(), epochs.worstPlaceSince(epochs.present)]
     if (place.others !== former?.others || place.seniors !== former.seniors) this.#beginEpoch(nowMs)
-    // A new pod may have no link to a node that leaves, and would not count it.
-    if (membership.leavingPeers().length > 0) return
-    const isExcess = (one: HeldAdmission) =>
-      !seat.mayHold(one, this.held.of(keyId(one.key))?.tokens ?? 0)
-    if (!this.#own.hasMadeRoom && !this.#reports.awaitsAny(isExcess))
+    if (!this.#own.hasMadeRoom && this.#leavesRoom())
       this.#own = { ...this.#own, hasMadeRoom: true }
     if (this.#own.hasSeat || !this.#own.hasMadeRoom) return
     if (!this.#areAllMembers((peer) => peer.hasMadeRoom(this.#own))) return
     this.#beginEpoch(nowMs)
     this.#own = { ...this.#own, hasSeat: true, hasMadeRoom: true }
     seat.sinceEpoch = epochs.present
+  }
+
+  #leavesRoom(): boolean {
+    if (this.#own.stage === 'left') return this.isReported
+    // A new pod may have no link to a node that leaves, and would not count it.
+    const leaving = this.#replica.membership.leavingPeers()
+    if (!leaving.every((id) => this.#peers.get(id)?.holdsNothing)) return false
+    const isExcess = (one: HeldAdmission) =>
+      !this.seat.mayHold(one, this.held.of(keyId(one.key))?.tokens ?? 0)
+    return !this.#reports.awaitsAny(isExcess)
   }
 
   #advanceProgress(nowMs: number): void {
@@ -320,9 +328,9 @@ export class OvershootSync implements OvershootPeers {
     return keys.some(({ hashHi: hi, hashLo: lo }) => this.held.of(keyId({ hi, lo })))
   }
 
-  /** The last reports of a node that has left, and the first list for a member, wait for no carrier. */
+  /** The last news of a node that has left, and the first list for a member, wait for no carrier. */
   #hasUrgentNews(id: NodeId, peer: OvershootPeer, nowMs: number): boolean {
-    if (this.#own.stage === 'left' && peer.outgoing.hasNews) return true
+    if (this.#own.stage === 'left') return peer.outgoing.hasNews || peer.hasNewState(this.#own)
     return peer.awaitsFirstList(this.#own, nowMs) && this.#replica.membership.placement.has(id)
   }
 
