@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { partOf } from '../../../src/core/node/overshoot/caps.ts'
-import { n1, n2, n3, n4 } from '../../support/core/nodes.ts'
+import { n1, n2, n3, n4, n5 } from '../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../support/core/policies.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'
 
 const QUOTA = limitBy(ALIGNED, 100, 86_400_000)
 const TOTAL = 12
 
-/** Four nodes, of which n1 owns the key. */
-function start() {
+/** n1 owns the key. */
+function start(nodes = 4) {
   const rules = [{ name: 'demo', limits: [QUOTA], overshoot: { tokens: TOTAL } }]
-  const cluster = settledCluster({ nodes: 4, rules })
+  const cluster = settledCluster({ nodes, rules })
   cluster.advance(4_000)
   const key = cluster.keyOwnedBy(n1)
   /** What the node would still admit at once. */
@@ -88,4 +88,22 @@ test('a node that is leaving keeps a new one waiting only while it holds tokens'
   expect(cluster.node(n2).replica.membership.leavingPeers()).toEqual([n3])
   expect(room(n4)).toBeGreaterThan(0)
   expect(room(n2) + room(n4)).toBeLessThanOrEqual(TOTAL)
+})
+
+test('a new node gets its seat although the members never have the same ring at once', () => {
+  const { cluster, key, room, leave } = start(5)
+  for (const id of [n4, n5]) leave(id)
+  cluster.advance(1_000)
+  for (const id of [n4, n5]) cluster.kill(id)
+  cluster.advance(3_000)
+  // n2 makes room late. By then another node has joined, and n3 has not said anything about that.
+  cluster.network.clog(n1, n2, 700)
+  expect(cluster.check(n2, { key, cost: 6 }).decidedBy).toBe('at_once')
+  cluster.start(n4)
+  cluster.advance(690)
+  expect(room(n4)).toBe(0)
+  cluster.network.clog(n3, n4, 700)
+  cluster.start(n5)
+  cluster.advance(690)
+  expect(room(n4)).toBe(3)
 })

@@ -56,6 +56,8 @@ export class OvershootPeer {
   heardMs = 0
   /** The copy is complete for the keys that the peer has owned since this epoch of this node. */
   listEpoch = NO_EPOCH
+  /** The peer has made room in a ring that this node has had in this epoch or since. */
+  roomEpoch = NO_EPOCH
   /** Whether all members have made room for it: see `Seat`. */
   hasSeat = false
   /** Whether it has release 0.7.0, which knows no seats. */
@@ -99,19 +101,10 @@ export class OvershootPeer {
     return this.hasLeft && this.#received?.hasMadeRoom === true
   }
 
-  isSettled(own: OwnState): boolean {
-    const stage = this.#lastUnder(own)?.stage
-    return stage === 'settled' || stage === 'permitting'
-  }
-
-  hasMadeRoom(own: OwnState): boolean {
-    return this.#lastUnder(own)?.hasMadeRoom ?? this.isSettled(own)
-  }
-
-  /** The last message of the peer, if it has the terms of this node and has seen its last change. */
-  #lastUnder({ terms, epoch }: OwnState): OvershootSyncMessage | undefined {
+  /** Whether it is settled under the terms of this node, and has seen its last change. */
+  isSettled({ terms, epoch }: OwnState): boolean {
     const last = this.#received
-    return last?.terms === terms && last.receiverEpoch === epoch ? last : undefined
+    return last?.terms === terms && last.receiverEpoch === epoch && saysSettled(last)
   }
 
   get extent(): ListExtent {
@@ -139,8 +132,10 @@ export class OvershootPeer {
   /** Call it after each message, and when an epoch begins with the terms that the peer has already. */
   renewPermission(epochs: Epochs): void {
     const last = this.#received
-    if (!last || this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
-    if (epochs.hadTermsSince(last.receiverEpoch, last.terms)) this.listEpoch = last.receiverEpoch
+    if (!last || !epochs.hadTermsSince(last.receiverEpoch, last.terms)) return
+    if (last.hasMadeRoom ?? saysSettled(last)) this.roomEpoch = last.receiverEpoch
+    if (this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
+    this.listEpoch = last.receiverEpoch
   }
 
   /** Other nodes own the peer's keys from this epoch on. If it returns, its list may lack what they admit. */
@@ -304,4 +299,8 @@ export class OvershootPeer {
       (!this.hasSeat && last.hasMadeRoom !== hasMadeRoom)
     )
   }
+}
+
+function saysSettled({ stage }: OvershootSyncMessage): boolean {
+  return stage === 'settled' || stage === 'permitting'
 }

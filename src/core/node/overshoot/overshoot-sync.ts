@@ -60,6 +60,8 @@ export class OvershootSync implements OvershootPeers {
   readonly #hurriedPeers = new Set<NodeId>()
   #own: OwnState
   #progress: Progress = 'reporting'
+  /** Room that a member has made counts for a seat from this epoch on. */
+  #roomEpochMin = 1
   #lastReportId = 0
 
   constructor(
@@ -141,6 +143,10 @@ export class OvershootSync implements OvershootPeers {
     this.#progress = 'reporting'
     if (left.length > 0) this.#lister.isScanDue = true
     for (const id of left) this.#onLeftRing(id, nowMs)
+    // Only the members can tell when a node holds nothing that has left without a link to this one.
+    if (left.some((id) => !membership.leavingPeers().includes(id)))
+      this.#roomEpochMin = epochs.present
+    if (!membership.placement.has(membership.self.id)) this.#roomEpochMin = epochs.present + 1
     for (const peer of this.#peers.values()) {
       this.#reports.takeBackUnsent(peer)
       if (peer.terms === this.#own.terms) peer.renewPermission(epochs)
@@ -182,7 +188,7 @@ export class OvershootSync implements OvershootPeers {
     if (!this.#own.hasMadeRoom && this.#leavesRoom())
       this.#own = { ...this.#own, hasMadeRoom: true }
     if (this.#own.hasSeat || !this.#own.hasMadeRoom) return
-    if (!this.#areAllMembers((peer) => peer.hasMadeRoom(this.#own))) return
+    if (!this.#areAllMembers((peer) => peer.roomEpoch >= this.#roomEpochMin)) return
     this.#beginEpoch(nowMs)
     this.#own = { ...this.#own, hasSeat: true, hasMadeRoom: true }
     seat.sinceEpoch = epochs.present
