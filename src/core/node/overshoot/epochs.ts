@@ -75,12 +75,9 @@ export class Epochs {
     return at >= 0 && this.#epochs.findLastIndex((one) => one.terms === terms) >= at
   }
 
-  /**
-   * Whether no owner of the key has left since that epoch, or `formerOwner` was the first that did. False
-   * if the epoch is forgotten.
-   */
-  keptOwnerSince(epoch: number, hashHi: number, formerOwner?: NodeId): boolean {
-    return epoch >= this.#first && this.formerOwnerSince(epoch, hashHi) === formerOwner
+  /** Whether no owner of the key has left since that epoch. False if the epoch is forgotten. */
+  keptOwnerSince(epoch: number, hashHi: number): boolean {
+    return epoch >= this.#first && this.formerOwnerSince(epoch, hashHi) === undefined
   }
 
   /** The first owner of the key that has left since that epoch. */

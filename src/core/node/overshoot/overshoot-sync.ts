@@ -40,8 +40,8 @@ type Progress = 'reporting' | 'settled' | 'agreed'
  * Exchanges `OvershootSyncMessage` with all peers. It has four contents: this node's stage in its epoch, the
  * list of `KeyLister`, the reports of `ReportRouter` and the histories of `HistoryRouter`.
  *
- * Each change of the members or the rules begins an epoch. Keys that keep their owner go on as before. A node
- * that has got keys scans them, and then says that its list covers them, too.
+ * Each change of the members, the rules or the `Seat` begins an epoch. Keys that keep their owner go on as
+ * before. A node that has got keys scans them, and then says that its list covers them, too.
  */
 export class OvershootSync implements OvershootPeers {
   readonly epochs = new Epochs()
