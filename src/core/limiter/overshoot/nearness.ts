@@ -12,10 +12,11 @@ const NEAR_SHARE = 1 / 5
 const BUCKET_NEAR_SHARE = 1 / 20
 
 /**
- * A key with fewer tokens is near this limit, whatever its bound is. It is also near if an answer may have to show this limit in
- * place of the usual one, for example when a quota has less left than the burst of the rate.
+ * A key with fewer tokens is near this limit, whatever its bound is. It is also near if an answer may
+ * have to show this limit in place of the usual one, for example when a quota has less left than the burst
+ * of the rate.
  */
-function nearTokens({ store, shownIndex, costMax, rule }: RuleState, index: number): number {
+function leastNearTokens({ store, shownIndex, costMax, rule }: RuleState, index: number): number {
   const { drainPerMs, policy } = store.limits[index] as Limit
   const least = index === shownIndex || rule.hasNoHeaders ? 1 : costMax
   return Math.max(least, policy.burst * (drainPerMs > 0 ? BUCKET_NEAR_SHARE : NEAR_SHARE))
@@ -101,7 +102,7 @@ function leavesLittle(
   others: number,
 ): boolean {
   const left = (state.store.limits[index] as Limit).policy.burst - usedTokens
-  return left < nearTokens(state, index) || left < takeOverTokens(state, others)
+  return left < leastNearTokens(state, index) || left < takeOverTokens(state, others)
 }
 
 /**
@@ -110,7 +111,7 @@ function leavesLittle(
  * owner of release 0.7.0 lacks.
  */
 export function mostUsedTokens(state: RuleState, heldTokens: number): number {
-  const farTokens = Math.min(...state.rule.limits.map((_, index) => nearTokens(state, index)))
+  const farTokens = Math.min(...state.rule.limits.map((_, index) => leastNearTokens(state, index)))
   // With 0, a client would wait for the reset, although the key probably has many tokens.
   const least = Math.min(1, state.costMax - heldTokens)
   return state.costMax - Math.max(least, Math.floor(farTokens) - heldTokens)

@@ -62,8 +62,10 @@ export class OvershootPeer {
   hasSeat = false
   /** Whether it has release 0.7.0, which knows no seats. */
   dividesByKey = false
-  /** Whether the peer has ever got a complete list from this node that it can use for all rules. */
+  /** Whether the peer has ever got a complete list from this node, under terms that it knows. */
   #hasOwnList = false
+  /** The same while both have had their seats. */
+  #hasListForTotals = false
   #epochMin = NO_EPOCH
   readonly #histories: BucketHistory[] = []
   /** The last messages on the present link. */
@@ -172,8 +174,9 @@ export class OvershootPeer {
   }
 
   /** Whether this node or the peer is new and still forwards checks, and a message could end that now. */
-  awaitsFirstList(own: OwnState, nowMs: number): boolean {
-    if (this.#hasOwnList || own.extent !== 'all' || !this.hasNewState(own)) return false
+  awaitsFirstList(own: OwnState, hasTotals: boolean, nowMs: number): boolean {
+    const isServed = hasTotals ? this.#hasListForTotals : this.#hasOwnList
+    if (isServed || own.extent !== 'all' || !this.hasNewState(own)) return false
     return nowMs - (this.#sent?.sentMs ?? 0) >= FIRST_LIST_EVERY_MS
   }
 
@@ -181,7 +184,8 @@ export class OvershootPeer {
     const sent = this.#sent
     if (sent?.extent !== 'all' || sent.receiverEpoch === 0 || sent.terms !== this.terms) return
     const haveSeats = sent.hasSeat === true && this.hasSeat && sent.receiverEpoch === this.epoch
-    this.#hasOwnList ||= haveSeats || this.dividesByKey
+    this.#hasOwnList = true
+    this.#hasListForTotals ||= haveSeats || this.dividesByKey
   }
 
   /** What the own list says about a key has changed. */

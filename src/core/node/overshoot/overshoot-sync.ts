@@ -50,6 +50,8 @@ export class OvershootSync implements OvershootPeers {
   readonly seat: Seat
   /** Fingerprint of the rules with `overshoot`. Undefined if there are none. */
   rules: number | undefined
+  /** Whether one of them has a total, such as `25%`. Only then is a seat urgent. */
+  hasTotals = false
   readonly #replica: Replica
   readonly #heardRefusals: HeardRefusals
   readonly #owner: OvershootOwner
@@ -337,7 +339,10 @@ export class OvershootSync implements OvershootPeers {
   /** The last news of a node that has left, and the first list for a member, wait for no carrier. */
   #hasUrgentNews(id: NodeId, peer: OvershootPeer, nowMs: number): boolean {
     if (this.#own.stage === 'left') return peer.outgoing.hasNews || peer.hasNewState(this.#own)
-    return peer.awaitsFirstList(this.#own, nowMs) && this.#replica.membership.placement.has(id)
+    return (
+      peer.awaitsFirstList(this.#own, this.hasTotals, nowMs) &&
+      this.#replica.membership.placement.has(id)
+    )
   }
 
   hurry(id: NodeId): void {

@@ -86,6 +86,9 @@ export class Overshoot {
     // A rule may have got headers, so that its busy keys need levels.
     else this.lister.isScanDue = true
     this.sync.rules = rules
+    this.sync.hasTotals = states.some(
+      ({ overshootLimits }) => !Number.isFinite(overshootLimits.perNode),
+    )
   }
 
   /** For a rule with `overshoot`. Undefined if the owner has to decide. */
