@@ -35,9 +35,9 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
     remedy: '"weir top" shows these keys: raise their limits, or accept that owners decide them',
   },
   cap: {
-    cause: 'a key takes more tokens at this node than the overshoot gives it',
+    cause: 'the overshoot gives this node too few tokens of a key, or none',
     remedy:
-      'raise the overshoot up to 25%, or raise the burst; if the nodes outnumber its tokens, accept that some ask the owner',
+      'raise the overshoot if it is below 25%. Otherwise raise the burst, or accept the waits: with fewer tokens than nodes, the youngest nodes get none',
   },
   key_limits: {
     cause: 'their keys have individual limits that the owner has to see first',

@@ -53,7 +53,7 @@ test('checks that are admitted at once, and those of exact rules, raise no metri
 test.each([
   ['check', { usage: true }, 'request', 'ask for usage only'],
   ['reserve', {}, 'request', '"count"'],
-  ['check', { cost: 2 }, 'cap', 'raise the overshoot'],
+  ['check', { cost: 2 }, 'cap', 'raise the overshoot if it is below 25%'],
 ] as const)(
   'a %s with %j is counted as %s, and gets its remedy',
   async (call, options, reason, remedy) => {
