@@ -12,7 +12,11 @@ interface Explanation {
   readonly remedy: string
 }
 
-const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
+/** These forwards belong to a healthy cluster with the advised `25%`. */
+const INTENDED = ['near_limit', 'no_cap'] as const
+type Unintended = Exclude<ForwardReason, (typeof INTENDED)[number]>
+
+const EXPLANATIONS: Readonly<Record<Unintended, Explanation>> = {
   request: {
     cause: 'they ask for usage, reserve tokens, may wait or cost 0',
     remedy:
@@ -30,14 +34,10 @@ const EXPLANATIONS: Readonly<Record<ForwardReason, Explanation>> = {
     cause: 'the members or the rules have changed',
     remedy: 'give all nodes the same rules; after a change of the members, wait some seconds',
   },
-  near_limit: {
-    cause: 'their keys are near a limit',
-    remedy: '"weir top" shows these keys: raise their limits, or accept that owners decide them',
-  },
   cap: {
-    cause: 'the overshoot gives this node too few tokens of a key, or none',
+    cause: 'the overshoot gives this node too few tokens of a key',
     remedy:
-      'raise the overshoot if it is below 25%. Otherwise raise the burst, or accept the waits: with fewer tokens than nodes, the youngest nodes get none',
+      'raise the overshoot if it is below 25%. Otherwise raise the burst, or accept the waits',
   },
   key_limits: {
     cause: 'their keys have individual limits that the owner has to see first',
@@ -61,7 +61,8 @@ export function checkOvershoot({
   if (findings.length === 0)
     return {
       result: 'pass',
-      detail: 'no overshoot is above a quarter of its burst, or leaves most checks to the owner',
+      detail:
+        'no overshoot is above a quarter of its burst, or leaves most checks to the owner without need',
     }
   const withRules = (remedy: string) => {
     const rules = findings.filter((one) => one.remedy === remedy).map(({ rule }) => rule)
@@ -81,7 +82,9 @@ function findingsOf({ rule, checks, forwarded }: RuleForwards) {
   }
   const { overflow = 0 } = forwarded
   const ofOverflow = overflow > 0 ? [finding('overflow', 'checks')] : []
-  const counts = Object.entries(forwarded)
+  const counts = Object.entries(forwarded).filter(
+    ([reason]) => !INTENDED.some((one) => one === reason),
+  )
   const total = counts.reduce((sum, [, count]) => sum + count, 0)
   if (checks < CHECKS_MIN || total <= checks / 2) return ofOverflow
   const [main] = counts.reduce((a, b) => (b[1] > a[1] ? b : a))
@@ -92,6 +95,6 @@ function findingsOf({ rule, checks, forwarded }: RuleForwards) {
 }
 
 function explain(reason: string): Explanation {
-  if (Object.hasOwn(EXPLANATIONS, reason)) return EXPLANATIONS[reason as ForwardReason]
+  if (Object.hasOwn(EXPLANATIONS, reason)) return EXPLANATIONS[reason as Unintended]
   return { cause: `of "${reason}"`, remedy: 'run "weir doctor" of the release that the node has' }
 }

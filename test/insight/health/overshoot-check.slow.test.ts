@@ -87,6 +87,12 @@ test.each([
   expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).result).toBe('pass')
 })
 
+test.each(['near_limit', 'no_cap'])('forwards for %s get no advice', async (reason) => {
+  const { cluster } = await start(1)
+  const overshootForwards = [{ rule: 'api', checks: 100, forwarded: { [reason]: 90, cap: 10 } }]
+  expect(checkOvershoot({ ...cluster.node().status.node(), overshootForwards }).result).toBe('pass')
+})
+
 test('each remedy names its rules', async () => {
   const { cluster } = await start(1)
   const overshootForwards = [
@@ -128,6 +134,11 @@ test.each([
       deciders.push((await cluster.check(check, node)).decidedBy)
     }
     expect(deciders.filter((one) => one === 'at_once')).toHaveLength(atOnce)
+    const withoutCap = [0, 2, 3, 4, 5, 6, 7, 8, 9].filter((node) => {
+      const { overshootForwards = [] } = cluster.node(node).status.node()
+      return overshootForwards.some(({ forwarded }) => forwarded.no_cap === 1)
+    })
+    expect(withoutCap).toHaveLength(9 - atOnce)
   },
 )
 

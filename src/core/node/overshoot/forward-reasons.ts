@@ -10,6 +10,7 @@ import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
  * - `change`: the key has just got another owner, or the members or the rules have changed.
  * - `near_limit`: the key is near a limit.
  * - `cap`: the check costs more than this node may still admit of the key.
+ * - `no_cap`: the total has fewer tokens than there are nodes, and this node has none.
  * - `key_limits`: the owner has not decided the key by these limits yet.
  * - `partition`: this side of a split has only a share of the limits.
  */
@@ -20,6 +21,7 @@ export const FORWARD_REASONS = [
   'change',
   'near_limit',
   'cap',
+  'no_cap',
   'key_limits',
   'partition',
 ] as const

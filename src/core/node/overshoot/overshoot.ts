@@ -149,6 +149,7 @@ export class Overshoot {
     const listing = peer.listings.get(id)
     if (listing === 'near' || this.lister.rumours.isListedAfter(id, peer.heardMs))
       return 'near_limit'
+    if (cap === 0) return 'no_cap'
     const tokens = (sync.held.of(id)?.tokens ?? 0) + cost
     if (tokens > cap || peer.outgoing.size >= PEER_REPORTS_MAX) return 'cap'
     const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
