@@ -32,6 +32,7 @@ import {
 } from './own-cluster.ts'
 import { unreachedLimitsOf } from './unreached-limits.ts'
 
+const HOUR_MS = 3_600_000
 const DEFAULT_RUN_MS = 30_000
 /** An overshoot is advised or offered only if it saves a further such share of calm checks from waiting. */
 const GAIN_MIN = 0.15
@@ -47,8 +48,8 @@ interface Value {
 interface Values {
   /** That of the rule. */
   readonly own: Value
-  /** A quarter of the smallest burst. */
-  readonly quarter: Value
+  /** A quarter of the smallest burst, or less for a quota. */
+  readonly advised: Value
   readonly values: readonly Value[]
 }
 
@@ -100,7 +101,7 @@ function forecastOvershoot(
   const { nodesFrom: smallest = largest } = options
   const isRange = smallest < largest
   const sizes = [...new Set([smallest, Math.round(Math.sqrt(smallest * largest)), largest])]
-  const { own, quarter, values } = valuesOf(cluster, isRange)
+  const { own, advised, values } = valuesOf(cluster, isRange)
   const settings = values.flatMap((value) => sizes.map((nodes) => ({ value, nodes })))
   const rows = new GridRunner(settings.length, progress).measure(
     settings,
@@ -129,7 +130,7 @@ function forecastOvershoot(
       ...conclude(
         cluster,
         rows.filter(({ nodes }) => nodes === largest),
-        quarter,
+        advised,
         options,
       ),
     ],
@@ -170,10 +171,17 @@ function valuesOf(cluster: OwnCluster, isRange: boolean): Values {
     tokens: tokensOf(each * (nodeCount(cluster) - 1)),
   }))
   const ofNodes = [1, 2, 5].map((each): Value => ({ tokens: tokensOf(each), isPerNode: true }))
-  const quarter = { tokens: overshootLimitsOf({ ...counter, overshoot: ADVISED_OVERSHOOT }).total }
-  const all = [...totals, ...ofNodes, quarter, own]
+  // A quarter of a quota is far more than the nodes need.
+  const isQuota = counter.limits.every(({ rate }) => rate.periodMs >= HOUR_MS)
+  const needed = isQuota ? tokensOf(5 * (nodeCount(cluster) - 1)) : Number.POSITIVE_INFINITY
+  const advised = { tokens: Math.min(needed, quarterOf(counter)) }
+  const all = [...totals, ...ofNodes, advised, own]
   const distinct = new Map(all.map((value) => [written(value), value]))
-  return { own, quarter, values: [...distinct.values()].sort((a, b) => a.tokens - b.tokens) }
+  return { own, advised, values: [...distinct.values()].sort((a, b) => a.tokens - b.tokens) }
+}
+
+function quarterOf(rule: Rule): number {
+  return overshootLimitsOf({ ...rule, overshoot: ADVISED_OVERSHOOT }).total
 }
 
 /** As in a rules file. */
@@ -189,7 +197,7 @@ function measure(
 ): Row {
   const advised = { ...exact, overshoot: ADVISED_OVERSHOOT }
   // Under a burst of 10, the owner takes over sooner with 25% than with 2.
-  const isQuarter = written(value) === overshootLimitsOf(advised).total
+  const isQuarter = written(value) === quarterOf(exact)
   const rule = value.tokens === 0 ? exact : isQuarter ? advised : { ...exact, overshoot: value }
   const runs = seedsFrom(seed, seeds).map((one) => playOvershoot(cluster, rule, nodes, one.seed))
   const bound = overshootAmong(overshootLimitsOf(rule), nodes - 1)
@@ -226,11 +234,11 @@ function worstOf(rows: readonly Row[], value: Value): Row {
 function conclude(
   cluster: OwnCluster,
   rows: readonly Row[],
-  quarter: Value,
+  advised: Value,
   options: StudyOptions,
 ): Finding[] {
   const exact = worstOf(rows, { tokens: 0 })
-  const { row, finding } = recommend(cluster, exact, worstOf(rows, quarter), options)
+  const { row, finding } = recommend(cluster, exact, worstOf(rows, advised), options)
   const offered = rows.find((one) => one.value.isPerNode && saves(one, row))
   const burst = smallestBurst(cluster.rule.counter.limits)
   const offerOf = (one: Row): Finding => ({
@@ -242,31 +250,32 @@ function conclude(
   )
 }
 
-/** A quarter of the burst, or an exact rule if that saves few waits. `row` has the effect of the advice. */
+/** The advised total, or an exact rule if that saves few waits. `row` has the effect of the advice. */
 function recommend(
   cluster: OwnCluster,
   exact: Row,
-  quarter: Row,
+  advised: Row,
   options: StudyOptions,
 ): { readonly row: Row; readonly finding: Finding } {
   const { counter, cost } = cluster.rule
   const burst = smallestBurst(counter.limits)
   const advise = (row: Row, lead: string) => {
-    const ofWindow = row.boundDebtMs > 0 ? '' : ' A smaller number of tokens gives away less.'
-    const text = `${lead} ${waitingText(row, exact)} ${priceText(row, burst)}${ofWindow}`
-    return { row, finding: { text, code: `overshoot: ${ADVISED_OVERSHOOT.percent}%` } }
+    const text = `${lead} ${waitingText(row, exact)} ${priceText(row, burst)}`
+    const value = row.bound === quarterOf(counter) ? `${ADVISED_OVERSHOOT.percent}%` : row.bound
+    return { row, finding: { text, code: `overshoot: ${value}` } }
   }
   const keepExact = (why: string) => ({
     row: exact,
     finding: { text: `keep the rule exact, because ${why}.` },
   })
-  if (quarter.bound < cost) return keepExact('a quarter of its burst is less than one check')
-  if (saves(quarter, exact)) return advise(quarter, 'with this line, headers stay true, and')
+  if (advised.bound < cost) return keepExact('a quarter of its burst is less than one check')
+  if (saves(advised, exact))
+    return advise(advised, 'with this line, clients can follow the headers, and')
 
   const withoutHeaders = counter.hasNoHeaders
-    ? quarter
-    : measure(cluster, { ...counter, hasNoHeaders: true }, quarter, options)
-  if (!saves(withoutHeaders, quarter) || !saves(withoutHeaders, exact))
+    ? advised
+    : measure(cluster, { ...counter, hasNoHeaders: true }, advised, options)
+  if (!saves(withoutHeaders, advised) || !saves(withoutHeaders, exact))
     return keepExact('an overshoot with true headers lets almost as many checks wait')
   return advise(
     withoutHeaders,

@@ -18,6 +18,7 @@ rules:
   - { name: api, key: "{ip}", limits: [{ rate: 10/s }] }
   - { name: login, limits: [{ rate: 5/h, algorithm: sliding-window }] }
   - { name: monthly, cost: 2, limits: [{ rate: 40/month }] }
+  - { name: quota, limits: [{ rate: 400/month }] }
   - { name: large, limits: [{ rate: 100000000/month }] }
   - { name: fast, limits: [{ rate: 100000/s, burst: 50 }] }
   - { name: window, limits: [{ rate: 100/s, algorithm: sliding-window }] }
@@ -293,6 +294,7 @@ test.each(
 
 test.each([
   ['api --nodes 2', 'overshoot: 25%', undefined],
+  ['quota --nodes 3', 'overshoot: 10', undefined],
   [
     'api --nodes 6',
     'overshoot: 25%',
