@@ -19,7 +19,6 @@ import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime, type Runtime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
-import { scheduleOptimiser } from '../runtime/timing/optimiser.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
@@ -145,7 +144,6 @@ async function composeRun(
     isWaitOver,
   })
   const { driver } = runtime
-  if (hasOwnProcess) scheduleOptimiser(driver)
   if (unprovenKey) driver.onTick((tickMs) => unprovenKey.observe(isAccepted(runtime), tickMs))
   const mayChangeCluster = () => unprovenKey?.isProven === false
   const keyring = opened.add(network.followKeyring(runtime.queries, mayChangeCluster))
