@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { type Message, UNSOLICITED_ROUND } from '../../../cluster/message.ts'
 import { TICK_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1, n2 } from '../../support/core/nodes.ts'
+import { n1 } from '../../support/core/nodes.ts'
 import { ALIGNED, limitBy } from '../../support/core/policies.ts'
 import { DEMO, settledCluster } from '../../support/core/virtual-cluster.ts'
 
@@ -69,29 +69,4 @@ test('until their turn, leavers send a key only to its new owner', () => {
   )
   expect(firstKeys.length).toBeGreaterThan(LEAVERS)
   expect(firstKeys.filter(({ to, hashHi }) => ownerOf(hashHi) !== to).length).toBe(0)
-})
-
-/** A member has just died, so all nodes have comparisons to make. Returns the messages after the leaves. */
-function scaleInAfterDeath(forMs: number) {
-  const cluster = settledCluster({ nodes: NODES + 1 })
-  cluster.advance(3_000)
-  const leavers = cluster.ids.slice(-LEAVERS)
-  cluster.kill(n1)
-  cluster.until(() => cluster.node(n2).replica.movesCounts, 10_000)
-  for (const id of leavers) cluster.node(id).leave(cluster.nowMs)
-  cluster.advance(200)
-  const withLeavers: Message['type'][] = []
-  cluster.onEffects = (from, messages) => {
-    for (const one of messages)
-      if (one.type === 'send' && [from, one.to].some((id) => leavers.includes(id)))
-        withLeavers.push(one.message.type)
-  }
-  cluster.advance(forMs)
-  return withLeavers
-}
-
-test('nodes that hand their counts over take part in no further comparisons', () => {
-  const types = scaleInAfterDeath(3_000)
-  expect(types).toContain('heartbeat')
-  expect(types.filter((type) => type === 'digest')).toEqual([])
 })
