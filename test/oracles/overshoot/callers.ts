@@ -220,7 +220,9 @@ class HeaderReader extends Caller {
     const isAtOnce = answer.decidedBy === 'at_once'
     this.#last = { text, isAtOnce }
     if (answer.allowed) this.cost = this.drawCost()
-    if (!isAtOnce) this.#vouched = r >= 0.75 * this.burst ? this.burst / 2 : Math.max(r, this.cost)
+    // A key that has three quarters left, now or after the wait, is not near.
+    const left = Math.max(r, this.cost)
+    if (!isAtOnce) this.#vouched = left >= 0.75 * this.burst ? this.burst / 2 : left
     this.#awaitedLimit = answer.allowed && r < this.cost ? answer.limitIndex : undefined
     if (!answer.allowed) return t
     if (r >= this.cost) return 0
