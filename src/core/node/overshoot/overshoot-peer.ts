@@ -293,7 +293,8 @@ export class OvershootPeer {
     const last = this.#sent
     // Epochs only renew permissions, which a node that has left neither gives nor needs. In a scale-in,
     // each leave would otherwise cause a message between all pairs of nodes.
-    if (stage === 'left') return last?.stage !== stage || last.hasMadeRoom !== hasMadeRoom
+    if (stage === 'left')
+      return last?.stage !== stage || (!this.hasLeft && last.hasMadeRoom !== hasMadeRoom)
     if (this.hasLeft && last?.extent === extent) return false
     return (
       last?.receiverEpoch !== this.epoch ||
