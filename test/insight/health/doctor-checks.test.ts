@@ -109,7 +109,7 @@ const PROBLEMS: [
   [
     'overshoot',
     'warn',
-    'forwards 60 % of its checks, mainly because a key takes more',
+    'forwards 60 % of its checks, mainly because the overshoot gives',
     forwards({ change: 20, cap: 40 }),
   ],
   ['overshoot', 'warn', 'too many keys near their limits', forwards({ overflow: 1 })],
