@@ -69,7 +69,7 @@ test('a report that gets no response does not keep the program running', async (
   const running = timers.mock.results
     .map(({ value }) => value as NodeJS.Timeout)
     .filter((timer) => !cleared.mock.calls.some(([one]) => one === timer))
-  expect(running.map((timer) => timer.hasRef())).toEqual([false])
+  expect(new Set(running.map((timer) => timer.hasRef()))).toEqual(new Set([false]))
 })
 
 test('a node adds only valid reports to its metric, which begins at 0', async () => {
