@@ -26,6 +26,15 @@ function start(nodes = 4) {
   return { cluster, key, room, leave }
 }
 
+function startWithoutN4() {
+  const started = start()
+  started.leave(n4)
+  started.cluster.advance(1_000)
+  started.cluster.kill(n4)
+  started.cluster.advance(3_000)
+  return started
+}
+
 test('the parts add up to the total, and none grows when a node joins', () => {
   for (let total = 0; total < 30; total++) {
     const part = (others: number, seniors: number) =>
@@ -53,11 +62,7 @@ test('a part grows only when a node has ended, and the owner has answered since'
 })
 
 test('a new node admits nothing at once until the others hold no more than their smaller parts', () => {
-  const { cluster, key, room, leave } = start()
-  leave(n4)
-  cluster.advance(1_000)
-  cluster.kill(n4)
-  cluster.advance(3_000)
+  const { cluster, key, room } = startWithoutN4()
   cluster.network.clog(n2, n1, 450)
   expect(cluster.check(n2, { key, cost: 6 }).decidedBy).toBe('at_once')
   cluster.check(n1, { key, cost: 60 })
@@ -72,11 +77,7 @@ test('a new node admits nothing at once until the others hold no more than their
 })
 
 test('a node that is leaving keeps a new one waiting only while it holds tokens', () => {
-  const { cluster, key, room, leave } = start()
-  leave(n4)
-  cluster.advance(1_000)
-  cluster.kill(n4)
-  cluster.advance(3_000)
+  const { cluster, key, room, leave } = startWithoutN4()
   expect(cluster.check(n3, { key, cost: 6 }).decidedBy).toBe('at_once')
   // The acknowledgement is late.
   cluster.network.clog(n1, n3, 700)
