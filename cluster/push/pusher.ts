@@ -28,7 +28,7 @@ export interface Pass {
   state: 'new' | 'begun' | 'done'
   readonly limits: 'slow' | 'all'
   recipientsOf(hashHi: number, limit: 'slow' | 'fast', nowMs: number): readonly NodeId[]
-  /** No batch is sent while too many earlier frames still wait to be sent to any of these peers. */
+  /** The receivers. The next batch waits while one receiver has too many unsent frames. */
   peers(nowMs: number): readonly NodeId[]
   /** Whether it pauses for another reason, such as a missing confirmation. */
   isWaiting?(nowMs: number): boolean

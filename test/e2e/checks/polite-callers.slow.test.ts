@@ -29,7 +29,7 @@ rules:
   - { name: costly-window, limits: [{ rate: 120/10s, algorithm: fixed-window }], overshoot: 25% }
   - { name: per-node, limits: [{ rate: 20/m, burst: 5 }], overshoot: 1/node }
 `
-/** Each node can admit each of these costs at once. */
+/** No cost is above a node's cap, so any node can admit a call at once. */
 const QUARTER = [
   { rule: 'bucket', costs: [1], waits: 3 },
   { rule: 'costly-bucket', costs: [3], waits: 3 },

@@ -57,7 +57,7 @@ class Traffic {
 
   /**
    * The worst case: the owner admits the whole burst, while each other node gets more checks than the
-   * bound in one batch. Returns how many each of these has admitted at once, which is its cap.
+   * bound in one batch. Returns the cap of each other node: what it has admitted at once.
    */
   async flood(rule: Rule, owner: RealNode, nodes: readonly RealNode[]): Promise<number[]> {
     const check = { rule, key: await keyOwnedBy(owner, rule, `flood-${this.#keys++}`) }
