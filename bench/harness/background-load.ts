@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
+import { ticksIn } from './machine-load.ts'
 
 /** The unit of times in /proc: USER_HZ, which is 100 on every Linux that Node supports. */
 const TICKS_PER_SECOND = 100
@@ -41,15 +42,8 @@ function seconds(): CpuSeconds | undefined {
   return { machine: machineSecondsIn(read('stat')), own: ownSecondsIn(read('self/stat')) }
 }
 
-/**
- * First line: `cpu`, then user, nice, system, idle, waiting, interrupts, soft interrupts, stolen.
- */
 export function machineSecondsIn(stat: string): number {
-  const [, user = 0, nice = 0, system = 0, , , hard = 0, soft = 0, stolen = 0] = stat
-    .slice(0, stat.indexOf('\n'))
-    .split(/ +/)
-    .map(Number)
-  return (user + nice + system + hard + soft + stolen) / TICKS_PER_SECOND
+  return ticksIn(stat).busy / TICKS_PER_SECOND
 }
 
 /**

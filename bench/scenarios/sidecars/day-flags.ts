@@ -18,6 +18,7 @@ export const USAGE = `npm run bench:day -- [flags]
   --slow 1             all clocks run this many times slower. Needs faketime
   --calm 15            seconds that a phase goes on after its events
   --outage 30          seconds of the split. The waits for a lost zone change in proportion
+  --ending 20          seconds that an old pod needs to end. With 0, each step waits for the old pods
   --program FILE       dist/bin/main.js of another build
   --json               the report on standard error, and one line of JSON on standard output`
 
@@ -31,6 +32,7 @@ const FLAGS = {
   slow: { type: 'string', default: '1' },
   calm: { type: 'string' },
   outage: { type: 'string' },
+  ending: { type: 'string', default: '20' },
   program: { type: 'string' },
   json: { type: 'boolean', default: false },
   help: { type: 'boolean', short: 'h', default: false },
@@ -74,6 +76,7 @@ export function parseDayFlags(args: readonly string[]): DayOptions | 'help' {
     },
     calmMs: 1_000 * wholeNumber('calm', values.calm ?? ordinary.calmMs / 1_000, 1, 3_600),
     outageMs: 1_000 * wholeNumber('outage', values.outage ?? ordinary.outageMs / 1_000, 1, 3_600),
+    endingMs: 1_000 * wholeNumber('ending', values.ending, 0, 3_600),
     ...(program !== undefined && { program: resolve(program) }),
   }
   if (startsOf(plan) > STARTS_MAX) {

@@ -12,6 +12,8 @@ const COLUMNS: Readonly<Record<string, (phase: Phase) => number | string>> = {
   'sticky refused, %': (phase) => phase.refusedPercent.sticky,
   'waited, %': (phase) => phase.waitedPercent,
   cores: coresOf,
+  'machine busy, %': (phase) => phase.busyPercent,
+  'machine full, % of the time': (phase) => phase.fullPercent,
   'wrong quotas': (phase) => `${phase.wrongQuotas} of ${phase.quotas}`,
   'most tokens lost': (phase) => phase.lostTokensMax,
   'largest pod, MB': (phase) => phase.podMegabytes,

@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
+import { type MachineLoad, machineLoadDuring } from '../../harness/machine-load.ts'
 import {
   type Experience,
   type Load,
@@ -43,11 +44,13 @@ export interface DayPlan<Name extends PhaseName = PhaseName> {
   readonly calmMs: number
   /** The length of the split. A lost zone is replaced after 2/3 of it, and its addresses go after 4/3. */
   readonly outageMs: number
+  /** How long the sidecar of an old pod runs on, in a deployment and a scale-in. */
+  readonly endingMs: number
   /** The command `weir` of another build. */
   readonly program?: string
 }
 
-export interface Phase extends Experience, QuotaReading {
+export interface Phase extends Experience, QuotaReading, MachineLoad {
   readonly seconds: number
   /** Of all pods together. */
   readonly processorSeconds: number
@@ -73,6 +76,7 @@ export function ordinaryDay(pods: number): DayPlan<OrdinaryPhase> {
     isCluster: true,
     calmMs: 15_000,
     outageMs: 30_000,
+    endingMs: 0,
   }
 }
 
@@ -94,13 +98,13 @@ function drawPods(fleet: Fleet, count: number): Pod[] {
 /** What happens in each phase before its calm end. */
 function eventsOf(
   fleet: Fleet,
-  { pods, step, outageMs, program }: DayPlan,
+  { pods, step, outageMs, endingMs, program }: DayPlan,
 ): Record<PhaseName, () => Promise<void>> {
   const grow = () => fleet.growTo(pods, step, program)
   return {
     'scale-out': grow,
     steady: () => delay(5_000),
-    deployment: () => fleet.deploy(step, program),
+    deployment: () => fleet.deploy(step, program, endingMs),
     split: () => fleet.split(drawPods(fleet, Math.floor(pods / 3)), outageMs),
     async 'one-killed'() {
       await fleet.fail(drawPods(fleet, 1), 'killed')
@@ -119,7 +123,7 @@ function eventsOf(
     },
     'scale-in'() {
       const staying = Math.max(PODS_MIN, Math.floor(pods / 4))
-      return fleet.remove(drawPods(fleet, pods - staying))
+      return fleet.remove(drawPods(fleet, pods - staying), endingMs)
     },
   }
 }
@@ -164,9 +168,11 @@ export async function playPhase(
   await delay(2_000)
   const linesBefore = fleet.log.length
   const [startMs, usedBefore] = [performance.now(), fleet.usedSeconds()]
-  const experience = await sendChecks(fleet, play, load)
+  const checks = sendChecks(fleet, play, load)
+  const [experience, machineLoad] = await Promise.all([checks, machineLoadDuring(checks)])
   return {
     ...experience,
+    ...machineLoad,
     seconds: (performance.now() - startMs) / 1_000,
     processorSeconds: fleet.usedSeconds() - usedBefore,
     logLines: fleet.log.length - linesBefore,

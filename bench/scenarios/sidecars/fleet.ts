@@ -104,14 +104,22 @@ export class Fleet {
       await this.add(Math.min(step, pods - this.ready.length), program)
   }
 
-  /** Replaces all pods, `step` at a time. Old pods end when the new ones are ready. @throws StartError */
-  async deploy(step: number, program?: string): Promise<void> {
+  /**
+   * Replaces all pods, `step` at a time. Old pods begin to end when the new ones are ready.
+   *
+   * @param endingMs As in `remove`. Like Kubernetes, the next step does not wait for such slow pods.
+   * @throws StartError
+   */
+  async deploy(step: number, program?: string, endingMs = 0): Promise<void> {
     const old = [...this.ready]
+    const removals: Promise<void>[] = []
     while (old.length > 0) {
       const replaced = old.splice(0, step)
       await this.add(replaced.length, program)
-      await this.remove(replaced)
+      removals.push(this.remove(replaced, endingMs))
+      if (endingMs === 0) await removals.at(-1)
     }
+    await Promise.all(removals)
   }
 
   /** Changes the limit of all pods. The fleet must have started with `podCores`. */
@@ -125,9 +133,14 @@ export class Fleet {
     return this.#pods.flatMap(({ log }) => log)
   }
 
-  /** Ends the pods with SIGTERM. Their addresses disappear afterwards. */
-  async remove(pods: readonly Pod[]): Promise<void> {
+  /**
+   * Ends the pods with SIGTERM. Their addresses disappear afterwards.
+   *
+   * @param endingMs The time that an application needs to end. Its sidecar stays a member, without checks.
+   */
+  async remove(pods: readonly Pod[], endingMs = 0): Promise<void> {
     await this.#drain(pods)
+    await delay(endingMs)
     await Promise.all(pods.map((pod) => this.#end(pod)))
   }
 

@@ -20,9 +20,9 @@ function fail(reason: string): never {
 }
 
 /** All namespaces share one ARP table. If it is full, the kernel drops packets between pods. */
-function missingArpRoom({ pods, step }: DayPlan): string | undefined {
+function missingArpRoom({ pods, step, endingMs }: DayPlan): string | undefined {
   const file = `/proc/sys/${ARP_LIMIT.replaceAll('.', '/')}`
-  const entries = (pods + step) ** 2
+  const entries = (pods + (endingMs > 0 ? pods : step)) ** 2
   // A container does not show the limit.
   if (!existsSync(file) || Number(readFileSync(file, 'utf8')) >= entries) return undefined
   return `${pods} pods need a larger ARP table: sysctl -w ${ARP_LIMIT}=${4 * entries}`

@@ -28,7 +28,7 @@ function needFaketime({ skip }: TestContext): void {
 
 test('six pods play the whole day, and orderly changes lose no count', async (context) => {
   const flags = '--pods 6 --step 3 --rules exact --load 50 --sticky 2 --calm 2 --outage 6'
-  const { day, report } = await benchDay(flags, context)
+  const { day, report } = await benchDay(`${flags} --ending 4`, context)
   expect(Object.keys(day)).toEqual(PHASES)
   for (const [name, phase] of Object.entries(day)) {
     expect(report).toContain(`| ${name} `)
@@ -36,7 +36,10 @@ test('six pods play the whole day, and orderly changes lose no count', async (co
     expect(phase.quotas, name).toBeGreaterThan(0)
     expect(phase.processorSeconds, name).toBeGreaterThan(0)
     expect(phase.podMegabytes, name).toBeGreaterThan(20)
+    expect(phase.busyPercent, name).toBeGreaterThan(0)
   }
+  // The old pods' time to end, and the calm time.
+  expect(day['scale-in'].seconds).toBeGreaterThan(4 + 2)
   for (const name of ['scale-out', 'steady', 'deployment', 'scale-in'] as const)
     expect(day[name].wrongQuotas, name).toBe(0)
   for (const name of ['split', 'zone-lost'] as const)
