@@ -15,6 +15,7 @@ export interface Limit {
   readonly leases?: boolean
   /** As in a rules file, such as `25%`. Absent: the rule is exact. */
   readonly overshoot?: string
+  readonly onPartition?: string
 }
 
 /**
@@ -24,7 +25,7 @@ export interface Limit {
 export const NEVER_REFUSED: Limit = { perSecond: 1_000, burst: 1_000 }
 
 export function rulesYaml(limit: Limit): string {
-  const { perSecond, burst, perMonth, isLocal = false, leases, overshoot } = limit
+  const { perSecond, burst, perMonth, isLocal = false, leases, overshoot, onPartition } = limit
   const rate = Number.isInteger(perSecond) ? `${perSecond}/s` : `${Math.round(60 * perSecond)}/m`
   const quota = perMonth === undefined ? '' : `, { rate: ${perMonth}/month }`
   return `version: 1
@@ -32,7 +33,7 @@ rules:
   - name: ${RULE}
     decided_by: ${isLocal ? 'local' : 'owner'}
     limits: [{ rate: ${rate}, burst: ${burst} }${quota}]
-${optionalField('leases', leases)}${optionalField('overshoot', overshoot)}`
+${optionalField('leases', leases)}${optionalField('overshoot', overshoot)}${optionalField('on_partition', onPartition)}`
 }
 
 function optionalField(name: string, value: boolean | string | undefined): string {

@@ -55,11 +55,17 @@ test('a column has the checks that were degraded or failed', () => {
 test('the typical workload shows the refused share of all rounds together', () => {
   const redis = [turn(5, 5), turn(5, 5)]
   const list = [turn(10, 10, { refused: 300, irregular: 2 }), turn(10, 10, { checks: 2_000 })]
+  const overshoot = redis.map(() => turn(10, 5, { p50Us: 200 }))
+  const node = { private: 61.4, resident: 130.2 }
+  const memory = { redis: { private: 5, resident: 12 }, list: node, sidecar: node, overshoot: node }
   const table = typicalTable([
-    { nodes: 3, load: '1,000/s', turns: { redis, list, sidecar: list, overshoot: list } },
+    { nodes: 3, load: '1,000/s', turns: { redis, list, sidecar: list, overshoot }, memory },
   ])
-  expect(table[3]).toBe('| 3 | 1,000/s | Weir, list of nodes | 20 (2.00×) | 0.5 | 2 | 10.0 | 2 |')
-  expect(table[5]).toContain('| Weir, sidecar, `overshoot: 25%` | 20 (2.00×) |')
+  expect(table[2]).toBe('| 3 | 1,000/s | Redis | 10 | 0.5 | 2 | 5 of 12 | 0.0 | 0 |')
+  expect(table[3]).toContain('| sidecar, recommended | 15 (1.50×) | 0.2 (0.40×) |')
+  expect(table[5]).toBe(
+    '| 3 | 1,000/s | list of nodes, exact | 20 (2.00×) | 0.5 (1.00×) | 2 (1.00×) | 61 of 130 | 10.0 | 2 |',
+  )
 })
 
 test('a target is met up to its bound', () => {

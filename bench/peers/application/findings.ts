@@ -30,14 +30,14 @@ export interface ApplicationFindings {
   readonly addedRoundTripUs: number
 }
 
-/** The value that the manual recommends. */
-export const TYPICAL_OVERSHOOT = '25%'
+/** What the manual recommends. */
+export const RECOMMENDED = { overshoot: '25%', onPartition: 'fair' } as const
 
 export const TYPICAL_ROUTES = {
   redis: ROUTES.redis,
-  list: ROUTES.list,
-  sidecar: ROUTES.sidecar,
-  overshoot: `Weir, sidecar, \`overshoot: ${TYPICAL_OVERSHOOT}\``,
+  overshoot: 'sidecar, recommended',
+  sidecar: 'sidecar, exact',
+  list: 'list of nodes, exact',
 } as const
 
 export type TypicalRoute = keyof typeof TYPICAL_ROUTES
@@ -47,6 +47,14 @@ export interface TypicalFinding {
   readonly nodes: number
   readonly load: string
   readonly turns: Readonly<Record<TypicalRoute, readonly ApplicationTurn[]>>
+  /** Of Redis or of the median node, after the turns. */
+  readonly memory: Readonly<Record<TypicalRoute, Memory>>
+}
+
+/** In MB. The resident memory includes program files, which all processes of a machine share. */
+export interface Memory {
+  readonly private: number
+  readonly resident: number
 }
 
 /** What the relay should add to a round trip. */

@@ -1,3 +1,4 @@
+import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import { waitUntilLinked } from '../../harness/cluster.ts'
@@ -31,20 +32,14 @@ export async function startRoutes(
   network: Network,
   redis: RedisServer,
 ): Promise<Record<RouteName, Route>> {
-  const secretFile = join(stand.folder, 'secret.key')
-  await writePreSharedKey(secretFile)
   const start = (limiter: Limiter, servers: readonly { pid: number }[]) =>
     startApplication(stand, [limiter], servers)
 
-  const { nodes } = await startNodes(stand, network, secretFile, NODES)
-  await waitUntilLinked(nodes)
-  const urls: string[] = []
-  for (const { url } of nodes) {
-    urls.push(`http://${HOST}:${await network(Number(new URL(url).port))}`)
-  }
+  const { nodes } = await startNodes(stand, network, NODES, LIMIT)
+  const urls = await remoteUrls(network, nodes)
 
   // The node in the application is the third member of another cluster.
-  const { nodes: peers, seeds } = await startNodes(stand, network, secretFile, NODES - 1)
+  const { nodes: peers, seeds, secretFile } = await startNodes(stand, network, NODES - 1, LIMIT)
   const { listen, advertise } = await peerAddresses(network)
   const cluster = { secretFile, seeds, listen: [listen], advertise: [advertise] }
   const rules = stand.write('application.yaml', rulesYaml(LIMIT))
@@ -74,8 +69,10 @@ export async function startApplication(
     application.ask({ load, durationMs, serverPids, groups, leadInMs })
 }
 
-/** Each node is on a machine of its own: its peers reach it only over the network. */
-async function startNodes(stand: TestBed, network: Network, secretFile: string, count: number) {
+/** Starts a cluster. Each node is on a machine of its own: its peers reach it only over the network. */
+export async function startNodes(stand: TestBed, network: Network, count: number, limit: Limit) {
+  const secretFile = join(await mkdtemp(join(stand.folder, 'cluster-')), 'secret.key')
+  await writePreSharedKey(secretFile)
   const nodes: ServedNode[] = []
   const seeds: string[] = []
   while (nodes.length < count) {
@@ -85,10 +82,22 @@ async function startNodes(stand: TestBed, network: Network, secretFile: string, 
       ...['--peer-listen', listen, '--advertise', advertise],
       ...(seeds.length > 0 ? ['--seeds', seeds.join()] : []),
     ]
-    nodes.push(await stand.node(`n${nodes.length + 1}`, 'both', flags, LIMIT))
+    nodes.push(await stand.node(`n${nodes.length + 1}`, 'both', flags, limit))
     seeds.push(advertise)
   }
-  return { nodes, seeds }
+  await waitUntilLinked(nodes)
+  return { nodes, seeds, secretFile }
+}
+
+/** The addresses at which an application on another machine asks the nodes. */
+export async function remoteUrls(
+  network: Network,
+  nodes: readonly ServedNode[],
+): Promise<string[]> {
+  const urls: string[] = []
+  for (const { url } of nodes)
+    urls.push(`http://${HOST}:${await network(Number(new URL(url).port))}`)
+  return urls
 }
 
 async function peerAddresses(network: Network) {

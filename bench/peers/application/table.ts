@@ -19,8 +19,8 @@ import {
 type Metric = (turn: ApplicationTurn) => number
 
 const allUs: Metric = (turn) => turn.applicationUs + turn.serversUs
-const p50Us: Metric = (turn) => turn.p50Us
-const p99Us: Metric = (turn) => turn.p99Us
+const p50Ms: Metric = (turn) => turn.p50Us / 1_000
+const p99Ms: Metric = (turn) => turn.p99Us / 1_000
 const irregular: Metric = (turn) => turn.irregular
 
 const ROUTE_NAMES = Object.keys(ROUTES) as RouteName[]
@@ -29,14 +29,18 @@ function sumOf(turns: readonly ApplicationTurn[], metric: Metric): number {
   return turns.reduce((sum, turn) => sum + metric(turn), 0)
 }
 
-/** Microseconds of all processes, and for Weir their ratio to those of Redis. */
-function costCell(own: readonly ApplicationTurn[], redis: readonly ApplicationTurn[]): string {
-  const us = numberText(median(own.map(allUs)))
-  return own === redis ? us : `${us} ${ratioText(own.map(allUs), redis.map(allUs))}`
+/** The median, and for Weir the ratio to Redis. */
+function comparedCell(
+  metric: Metric,
+  own: readonly ApplicationTurn[],
+  redis: readonly ApplicationTurn[],
+): string {
+  const text = numberText(median(own.map(metric)))
+  return own === redis ? text : `${text} ${ratioText(own.map(metric), redis.map(metric))}`
 }
 
 function latencyCells(turns: readonly ApplicationTurn[]): string[] {
-  return [p50Us, p99Us].map((metric) => numberText(median(turns.map(metric)) / 1_000))
+  return [p50Ms, p99Ms].map((metric) => numberText(median(turns.map(metric))))
 }
 
 /** The turns of each load with its title, first on one host and then over the network. */
@@ -50,7 +54,7 @@ function loadsOf({ local, remote }: ApplicationFindings): (readonly [string, Rou
 export function applicationTable(findings: ApplicationFindings): string[] {
   const rows = loadsOf(findings).map(([load, turns]) => [
     load,
-    ...ROUTE_NAMES.map((route) => costCell(turns[route], turns.redis)),
+    ...ROUTE_NAMES.map((route) => comparedCell(allUs, turns[route], turns.redis)),
     countText(sumOf(Object.values(turns).flat(), irregular)),
   ])
   return markdownTable(['load', ...Object.values(ROUTES), 'degraded or failed'], rows)
@@ -72,27 +76,28 @@ export function latencyTable(findings: ApplicationFindings): string[] {
 }
 
 export function typicalTable(findings: readonly TypicalFinding[]): string[] {
-  const rows = findings.flatMap(({ nodes, load, turns }) =>
-    (Object.keys(turns) as TypicalRoute[]).map((route) => {
+  const rows = findings.flatMap(({ nodes, load, turns, memory }) =>
+    (Object.keys(TYPICAL_ROUTES) as TypicalRoute[]).map((route) => {
       const own = turns[route]
       const refusedShare = sumOf(own, (turn) => turn.refused) / sumOf(own, (turn) => turn.checks)
       return [
         ...[`${nodes}`, load, TYPICAL_ROUTES[route]],
-        costCell(own, turns.redis),
-        ...latencyCells(own),
+        ...[allUs, p50Ms, p99Ms].map((metric) => comparedCell(metric, own, turns.redis)),
+        `${memory[route].private.toFixed(0)} of ${memory[route].resident.toFixed(0)}`,
         (100 * refusedShare).toFixed(1),
         countText(sumOf(own, irregular)),
       ]
     }),
   )
   const head = ['pods', 'load', 'route', 'processor time, µs', 'p50, ms', 'p99, ms']
-  return markdownTable([...head, 'refused, %', 'degraded or failed'], rows, 3)
+  const rest = ['private of resident memory, MB', 'refused, %', 'degraded or failed']
+  return markdownTable([...head, ...rest], rows, 3)
 }
 
 const METRICS = {
   'processor time of all processes': allUs,
   "checks per second of a node's own processor time": (turn) => 1e6 / turn.serversUs,
-  p99: p99Us,
+  p99: p99Ms,
 } satisfies Record<string, Metric>
 
 /** Each target is for the ratio of a metric to that of Redis. */

@@ -1,14 +1,16 @@
-import { startCluster } from '../../harness/cluster.ts'
+import { megabytesOf } from '../../harness/process-memory.ts'
 import { startRedis } from '../../harness/redis-server.ts'
-import type { TestBed } from '../../harness/test-bed.ts'
+import type { ServedNode, TestBed } from '../../harness/test-bed.ts'
 import { GROUP_PER_SECOND, groupsFor, TYPICAL_LIMIT } from '../../load/typical-workload.ts'
 import { CONNECTIONS } from '../../load/workload.ts'
 import type { Limiter } from '../../processes/application.ts'
-import { type Contender, interleave, type Rounds } from '../../results/interleave.ts'
+import { type Contender, interleave, median, type Rounds } from '../../results/interleave.ts'
+import { millisecondsText } from '../../results/row.ts'
 import type { Comparison } from '../comparison.ts'
 import { withRetryOnTestBed } from '../retry.ts'
-import { TYPICAL_OVERSHOOT, type TypicalFinding, type TypicalRoute } from './findings.ts'
-import { type Route, startApplication, whyNoApplication } from './routes.ts'
+import { type Memory, RECOMMENDED, type TypicalFinding, type TypicalRoute } from './findings.ts'
+import { measureAddedRoundTripUs, startDelayedNetwork } from './network.ts'
+import { type Route, remoteUrls, startApplication, startNodes, whyNoApplication } from './routes.ts'
 import { typicalTable } from './table.ts'
 
 const FLEET_SIZES = [3, 12]
@@ -32,44 +34,76 @@ export const typical: Comparison = {
     if (reason !== undefined) return reason
     const rounds: Rounds = { ...scale, rounds: Math.min(scale.rounds, ROUNDS_MAX) }
     const findings: TypicalFinding[] = []
+    const roundTripsUs: number[] = []
     for (const nodes of FLEET_SIZES) {
-      const measureFleet = async (stand: TestBed) =>
-        measureLoads(nodes, await startFleet(stand, nodes), rounds)
+      const measureFleet = async (stand: TestBed) => {
+        const fleet = await startFleet(stand, nodes)
+        roundTripsUs.push(fleet.addedRoundTripUs)
+        return measureLoads(nodes, fleet, rounds)
+      }
       findings.push(...(await withRetryOnTestBed(`typical, ${nodes} nodes`, measureFleet)))
     }
     const seconds = rounds.roundMs / 1_000
-    const about = `Medians of ${rounds.rounds} interleaved rounds of ${STEADY_TURN_FACTOR * seconds} s, at full load of ${seconds} s.`
+    const about = [
+      `Medians of ${rounds.rounds} interleaved rounds of ${STEADY_TURN_FACTOR * seconds} s, at full load of ${seconds} s.`,
+      `The relay adds ${millisecondsText(median(roundTripsUs))} to a round trip, measured without load.`,
+    ].join('\n')
     return { findings, about, table: typicalTable(findings) }
   },
 }
 
-type Routes = Record<TypicalRoute, Route>
+interface Fleet {
+  readonly routes: Record<TypicalRoute, Route>
+  readonly readMemory: () => TypicalFinding['memory']
+  readonly addedRoundTripUs: number
+}
 
 /** Each route has as many clients as there are nodes, so none can bundle more checks than another. */
-async function startFleet(stand: TestBed, size: number): Promise<Routes> {
+async function startFleet(stand: TestBed, size: number): Promise<Fleet> {
+  const network = startDelayedNetwork(stand)
   const redis = await startRedis(stand, 'both')
-  const places = Array.from({ length: size }, () => 'both' as const)
-  const nodes = await startCluster(stand, places, { limit: TYPICAL_LIMIT })
-  const urls = nodes.map(({ url }) => url)
-  const inEachPod = (limiterOf: (sidecarUrl: string) => Limiter) => urls.map(limiterOf)
-  const toRedis = inEachPod(() => ({ type: 'redis', port: redis.port, limit: TYPICAL_LIMIT }))
-  const toList = inEachPod(() => ({ type: 'client', url: urls }))
-  const toSidecars = inEachPod((url) => ({ type: 'client', url }))
+  const addedRoundTripUs = await measureAddedRoundTripUs(network, redis.port)
+  const { nodes: exact } = await startNodes(stand, network, size, TYPICAL_LIMIT)
   // A cluster of its own, so that its late reports do not count in the turn of an exact route.
-  const limit = { ...TYPICAL_LIMIT, overshoot: TYPICAL_OVERSHOOT }
-  const overshootNodes = await startCluster(stand, places, { limit })
-  const toOvershootNodes = overshootNodes.map(({ url }): Limiter => ({ type: 'client', url }))
-  return {
+  const limit = { ...TYPICAL_LIMIT, ...RECOMMENDED }
+  const { nodes: recommended } = await startNodes(stand, network, size, limit)
+  const [port, url] = [await network(redis.port), await remoteUrls(network, exact)]
+  const inEachPod = (limiter: Limiter) => exact.map(() => limiter)
+  const toRedis = inEachPod({ type: 'redis', port, limit: TYPICAL_LIMIT })
+  const routes = {
     redis: await startApplication(stand, toRedis, [redis]),
-    list: await startApplication(stand, toList, nodes),
-    sidecar: await startApplication(stand, toSidecars, nodes),
-    overshoot: await startApplication(stand, toOvershootNodes, overshootNodes, REPORT_DELAY_MS),
+    list: await startApplication(stand, inEachPod({ type: 'client', url }), exact),
+    sidecar: await startApplication(stand, exact.map(asSidecar), exact),
+    overshoot: await startApplication(
+      stand,
+      recommended.map(asSidecar),
+      recommended,
+      REPORT_DELAY_MS,
+    ),
+  }
+  const readMemory = () => ({
+    redis: memoryOf([redis]),
+    list: memoryOf(exact),
+    sidecar: memoryOf(exact),
+    overshoot: memoryOf(recommended),
+  })
+  return { routes, readMemory, addedRoundTripUs }
+}
+
+function asSidecar({ url }: ServedNode): Limiter {
+  return { type: 'client', url }
+}
+
+function memoryOf(servers: readonly { pid: number }[]): Memory {
+  return {
+    private: median(servers.map(({ pid }) => megabytesOf(pid, 'RssAnon'))),
+    resident: median(servers.map(({ pid }) => megabytesOf(pid, 'VmRSS'))),
   }
 }
 
 async function measureLoads(
   nodes: number,
-  routes: Routes,
+  { routes, readMemory }: Fleet,
   rounds: Rounds,
 ): Promise<TypicalFinding[]> {
   const contenders = <Turn>(of: (route: Route) => Contender<Turn>) => ({
@@ -87,10 +121,11 @@ async function measureLoads(
     { ...rounds, roundMs: STEADY_TURN_FACTOR * rounds.roundMs, warmUpMs: rounds.roundMs },
     contenders((route) => (ms) => route({ perSecond: GROUP_PER_SECOND }, ms, 1)),
   )
+  const memory = readMemory()
   const full = await interleave({ ...rounds, warmUpMs: rounds.roundMs }, contenders(atFullLoad))
   return [
-    { nodes, load: `${GROUP_PER_SECOND.toLocaleString('en')}/s`, turns: steady },
-    { nodes, load: `${CONNECTIONS} in flight`, turns: full },
+    { nodes, load: `${GROUP_PER_SECOND.toLocaleString('en')}/s`, turns: steady, memory },
+    { nodes, load: `${CONNECTIONS} in flight`, turns: full, memory: readMemory() },
   ]
 }
 
