@@ -19,6 +19,7 @@ import { COMPETITORS } from './competitors.ts'
 import { gateways } from './gateway/comparison.ts'
 import { gubernatorComparison } from './gubernator/comparison.ts'
 import { pythonClients } from './python/comparison.ts'
+import { rateguard } from './rateguard.ts'
 import { redisClients } from './redis-clients/comparison.ts'
 import { sentinel } from './sentinel/comparison.ts'
 import { EQUAL_RATE, type Failures, measureSpeeds } from './speed.ts'
@@ -30,6 +31,7 @@ const COMPARISONS: readonly Comparison[] = [
   sentinel,
   application,
   gubernatorComparison,
+  rateguard,
   gateways,
   redisClients,
   pythonClients,
