@@ -217,6 +217,12 @@ const PROBLEMS: [
     },
   ],
   ['partition', 'fail', '2 of 3 possibly live members', { partition: { reached: 2, members: 3 } }],
+  [
+    'partition',
+    'fail',
+    'none does on a majority that misses only one member or has replaced the missing ones',
+    { partition: { reached: 6, members: 8 } },
+  ],
   ['gossip', 'warn', 'n2 500 ms, 4', peer({ settings: { ...SETTINGS, fanout: 4 } })],
   ['gossip', 'warn', 'n2 501 ms, 3', peer({ settings: { ...SETTINGS, gossipIntervalMs: 501 } })],
 ]
