@@ -262,7 +262,7 @@ rules:
   it('prints warnings for a valid file and succeeds', async () => {
     const path = write(
       'odd.yaml',
-      'version: 1\nrules:\n  - name: a\n    limits: [{ rate: 1/s }, { rate: 60/m }]\ntiers: { free: { limits: unlimited } }\n',
+      'version: 1\nrules:\n  - name: a\n    limits: [{ rate: 1/s }, { rate: 60/m }]\ntiers: { free: { limits: unlimited } }\ndefaults: { on_partition: fair }\n',
     )
     expect(await weir('rules', 'check', path)).toBe('ok')
     expect(terminal.errors).toEqual([
@@ -280,7 +280,10 @@ rules:
       'version: 1\nrules: [{ name: a, key: "{ip}", limits: [{ rate: 1/s }] }]\n',
     )
     expect(await weir('rules', 'check', '--strict', path)).toBe('ok')
-    expect(terminal.errors).toEqual([expect.stringContaining(' suggestion: {ip} counts each')])
+    expect(terminal.errors).toEqual([
+      expect.stringContaining(' suggestion: {ip} counts each'),
+      expect.stringContaining(' suggestion: without on_partition'),
+    ])
   })
 
   it('prints every error of an invalid file', async () => {

@@ -85,7 +85,11 @@ test.for([
 ] as const)('--strict prints advice, and passes: %s', async ([text, advice]) => {
   expect(await check(text)).toEqual({
     result: '.',
-    messages: [expect.stringContaining(advice), '--strict accepts 1 warning as advice'],
+    messages: [
+      expect.stringContaining(advice),
+      expect.stringContaining('[partition_policy_unset]'),
+      '--strict accepts 1 warning as advice',
+    ],
   })
 })
 

@@ -65,7 +65,8 @@ describe.each(Object.entries(CHARTS))('values of %s, and their manifest', (_, pr
     ['WEIR_KEYS_MAX: lots', ['[wrong_type]']],
     ['WEIR_WAIT_FOR_SEEDS: "no"', ['[unknown_word]']],
   ] as const)('get the verdict of a node: %s', async ([variable, codes]) => {
-    const rules = 'rules: { version: 1, rules: [{ name: a, limits: [{ rate: 1/s }] }] }'
+    const rules =
+      'rules: { version: 1, rules: [{ name: a, limits: [{ rate: 1/s }], on_partition: fair }] }'
     const { path, manifest, objects } = render(`${rules}\nenv: { ${variable} }\n`)
     const nodes = objects.find(({ kind }) => kind === 'StatefulSet')
     const variables = podVariables(nodes?.spec.template.spec.containers[0].env, '10.0.0.1')

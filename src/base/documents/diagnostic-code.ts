@@ -81,6 +81,7 @@ export const DIAGNOSTICS = {
   time_reversed: 'warning',
 
   ip_not_grouped: 'suggestion',
+  partition_policy_unset: 'suggestion',
   refund_keeps_tokens: 'suggestion',
   paths_exact: 'suggestion',
 } as const satisfies Record<string, 'error' | 'warning' | 'suggestion'>

@@ -11,6 +11,7 @@ export function findSuggestions(
   const { rules } = definition
   return [
     ...rules.flatMap(suggestNetworks),
+    ...suggestPartitionPolicy(definition),
     ...suggestLoosePaths(shape),
     ...rules.flatMap((rule, index) => suggestTwoRules(rule, index, definition)),
   ]
@@ -33,6 +34,24 @@ function suggestTwoRules(
   return [
     { path: ['rules', `${index}`, 'name'], at: 'value', code: 'refund_keeps_tokens', message },
   ]
+}
+
+/**
+ * The default is a released one, and not what the manual advises. Only for the first rule that could have
+ * `fair`, because one line in `defaults` answers for all.
+ */
+function suggestPartitionPolicy(definition: RulesDefinition): UnlocatedError[] {
+  const index = definition.rules.findIndex((rule) => {
+    const hasOneOwner =
+      rule.local !== true && rule.regions === undefined && rule.regionLimits === undefined
+    const isLimited = limitSetsOf(rule, definition).some((limits) => typeof limits !== 'string')
+    return rule.onPartition === undefined && hasOneOwner && isLimited && rule.mode !== 'off'
+  })
+  if (index < 0) return []
+  const path = ['rules', `${index}`, 'name']
+  const message =
+    'without on_partition, a network split can refuse keys that are within their limit: write on_partition: fair for an API, share for logins, or majority to keep the default'
+  return [{ path, at: 'value', code: 'partition_policy_unset', message }]
 }
 
 /** Only for the first path, because the routers behind Weir are usually the same for all. */

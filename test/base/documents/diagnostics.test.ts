@@ -457,6 +457,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': write defaults: { loose_paths: true }',
   ],
   ['ip_not_grouped', rule(`${ONE}\n    key: "{ip}"`), `${AT}:5:10`, ': write {ip/32,64}'],
+  ['partition_policy_unset', rule(ONE), `${AT}:3:11`, ': write on_partition: fair for an API'],
   [
     'refund_keeps_tokens',
     rule('limits: [{ rate: 3/d }, { algorithm: concurrency, count: 1, expires: 1m }]'),

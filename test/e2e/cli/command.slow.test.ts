@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 /** Compiled, but with its modules apart: what it loads can be told by name. */
 const apart = resolve(import.meta.dirname, '../../../dist/src/cli/main.js')
 /** Nothing refills during a test. */
-const RULES = 'version: 1\nrules: [{ name: login, limits: [{ rate: 5/d }] }]\n'
+const RULES = 'version: 1\nrules: [{ name: login, limits: [{ rate: 5/d }], on_partition: share }]\n'
 const { folder, write } = temporaryFolder()
 const rules = write('rules.yaml', RULES)
 
