@@ -29,6 +29,9 @@ that is taken is replaced by a free one.
 
 --json prints nodes, each with name, http, admin and pid, and rules, once for
 each limit with name, burst, and rate in tokens per second.`,
+  check: `
+Like the clients, commands hash a key of more than 256 bytes. For a key that is
+not UTF-8, give the ~sha256: text that "weir top" shows.`,
   gate: `
 --json prints allowed, status, headers, and the problem of a refusal.`,
   peek: `
@@ -69,7 +72,11 @@ Prints a row for each customer and calendar limit, also for blocked customers.
 Other columns of the file are descriptors, such as the plan and the billing day.
 The column limits is for rules with limits_from_request. --descriptor and
 --limits apply where a cell is empty. A repeated row is left out, with a
-warning. An invalid row ends the command, and nothing is written.`,
+warning. An invalid row ends the command, and nothing is written.
+
+A plan that is no tier, such as trial, is read as the default tier and gets a
+note. That note changes the exit code only for wrong case or spaces, such as Pro
+for pro.`,
   suggest: `
 Finds the most tokens that each key has asked for in a period, refused checks
 included. Keys with limits of their own are left out. A tier is judged by the
@@ -168,6 +175,36 @@ Values are read as Helm reads them, but are not merged with other files or
   helm template shop deploy/sidecar | weir rules check -
 
 /etc/weir/rules.yaml is always read as a rules file, because nodes read it.`,
+  'rules test': `
+The file has a list of requests, and may have a start time. A request has any of
+method, path, host, ip, header, query, cookie, descriptor and domain, or it has
+rule, key, cost and limits. "at" is its time after the start, "expect" is its
+result, and "times" repeats it.
+
+A file can instead have a list of scenarios, each with name, start and requests.
+Each begins with unused limits.`,
+  'rules replay': `
+It reads these default formats, also with the prefix of syslog or kubectl logs,
+and compressed with gzip:
+  servers  nginx, Apache, Caddy, IIS, lighttpd, uWSGI, PHP, Gin, chi, actix-web,
+           Rails, pino-http
+  proxies  Envoy, Istio, Envoy Gateway, Emissary, HAProxy, Traefik, Kong,
+           APISIX, ingress-nginx, Squid
+  clouds   AWS (load balancers, API Gateway, CloudFront, WAF, S3), Google,
+           Azure, Cloudflare, Fastly, Akamai, Vercel, Heroku; exports of log
+           consoles
+Other logs work in the common or combined format, or if each line names the
+time, method, path and status as usual: in JSON, as pairs such as method=GET, or
+below a heading.
+
+  - If an internal address connected, the first external address of the request
+    is the client.
+  - Lines without a request or an address are left out.
+  - Times without an offset are local (TZ). Dates such as 01/02/2026 and times
+    without seconds are not read.
+  - A log does not say when requests end, so each holds its permit of a
+    concurrency limit until it expires.
+  - A log needs about its own size in the folder for temporary files (TMPDIR).`,
   keyring: `
 Only wait asks a node. add, use and remove replace the file atomically: it keeps
 its owner, and gets the mode 0600. All print ids, and never a cluster key.`,

@@ -2,7 +2,7 @@ import { calendarUnitEndMs } from './calendar-unit.ts'
 import { type Limit, rateOf } from './limit.ts'
 import type { Use } from './usage-log.ts'
 
-/** For each unit of the calendar, the shortest period for which its usage is exact: see docs/reference/rules.md. */
+/** For each unit of the calendar, the shortest period for which its usage is exact: see decision 9 in docs/internals. */
 const EXACT_UNITS: Readonly<Record<string, { readonly unit: string; readonly ms: number }>> = {
   hour: { unit: 'minute', ms: 60_000 },
   day: { unit: 'minute', ms: 60_000 },

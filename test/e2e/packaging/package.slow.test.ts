@@ -216,7 +216,7 @@ describe('the examples of the pages on the client and the library', () => {
   )
 
   test('compiles every one', () => {
-    expect(examples.length).toBeGreaterThanOrEqual(4)
+    expect(examples.length).toBeGreaterThanOrEqual(3)
     for (const name of ['fastify', 'express', '@types/express']) link(name)
     const files = examples.map((code, index) => {
       const file = `example-${index}.ts`

@@ -10,12 +10,16 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
     'With `all`, `delayMs` is the longest of all steps, and `consistency` the least exact. An invalid step rejects the whole check.',
     'If one of several matching rules refuses, the others return their tokens; until then, other clients may be refused.',
     'With `maxWaitMs` but without Weir-Wait, only a single token bucket outside local mode gives slots, and a leaky bucket refuses a longer delay.',
+    'At most 5,000 checks wait at a node over HTTP; it answers further ones at once.',
+    'A caller that closes only its sending side gets its answer. A node that is more than 250 ms behind counts no check whose caller has left, but it always counts refunds, penalties and settlements.',
     'A node that shuts down answers waiting checks with 503 `draining`; they have taken nothing.',
     'If a check has X-Forwarded-For, Forwarded or Via, the response has `Weir-Use-Ids: true`, which asks the client to send Weir-Check-Id.',
     'The log of a refusal names the trace in the header traceparent.',
   ],
   'get /v1/gate': [
     'A body is ignored. Each descriptor can occur once, and with descriptors the path and query can have 16 KiB.',
+    'Weir-Timeout-Ms counts as at least 250, because a proxy may pass on the header of a client.',
+    'If the wait is longer than a minute, `detail` of a refusal names the limit and the time of its renewal.',
     'The header Weir-Compare has the meaning of the field `compare` of a check, also on the paths for proxies.',
     'In RateLimit-Policy, `w` is absent unless the period is whole seconds. If the burst exceeds the count of the rate, `q` is the burst and `w` its refill time.',
     'In RateLimit, `t` of a refusal is the time until the check can be repeated, for sliding windows and concurrency at the latest.',
@@ -33,6 +37,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'post /v1/usage': [
     'One invalid key rejects the whole request. `tier` in the answer names the tier that was used.',
+    'A tier that does not exist is read as the default tier, and `unknownTier` names it.',
   ],
   'post /v1/refund': [
     '`cost` may exceed the burst. The answer is that of a check with cost 0 afterwards.',
@@ -48,6 +53,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'post /v1/settle': [
     'The answer is that of a check with cost 0, under the present limits of the key in the tier of the reservation. It lists the steps that had taken tokens.',
+    'A step that `costs` does not name keeps its reserved cost.',
     'For several steps, a plain `cost` must be 0, unless all reserved the same cost. After a reset of the key, no tokens are returned.',
   ],
   'post /v1/reset': [
