@@ -84,6 +84,7 @@ export const DIAGNOSTICS = {
   partition_policy_unset: 'suggestion',
   refund_keeps_tokens: 'suggestion',
   paths_exact: 'suggestion',
+  overshoot_needs_rate: 'suggestion',
 } as const satisfies Record<string, 'error' | 'warning' | 'suggestion'>
 
 export type DiagnosticCode = keyof typeof DIAGNOSTICS

@@ -110,7 +110,8 @@ function validateDocument(
   for (const [warning, { isAdvice }] of found) {
     listener?.onWarning({ ...toPrintableError(source, warning), ...(isAdvice && { isAdvice }) })
   }
-  for (const suggestion of listener?.onSuggestion ? findSuggestions(definition, shape) : []) {
+  const suggestions = listener?.onSuggestion ? findSuggestions(definition, shape, warnings) : []
+  for (const suggestion of suggestions) {
     listener?.onSuggestion?.(toPrintableError(source, locateError(document, suggestion)))
   }
   return { shape, definition }

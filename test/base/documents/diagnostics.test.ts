@@ -464,6 +464,12 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${AT}:3:11`,
     ': to return both, put the limits into two rules',
   ],
+  [
+    'overshoot_needs_rate',
+    rule('overshoot: 25%\n    limits: [{ rate: 100/h }]'),
+    `${AT}:4:16`,
+    ', or write headers: none',
+  ],
 ]
 
 describe('an error in files and options has a place, a fix and a code', () => {

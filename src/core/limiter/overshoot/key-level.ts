@@ -4,6 +4,7 @@ import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { usageOf } from '../key-usage.ts'
 import type { Limit } from '../limit.ts'
+import type { LimitPolicy } from '../policy.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { takeOverTokens } from './overshoot-limits.ts'
@@ -48,14 +49,19 @@ export function levelSourceOf(state: RuleState, hasAllCounts: boolean): LevelSou
   return Number.isFinite(quietTokens(state, hasAllCounts)) ? 'list' : 'owner'
 }
 
+/** Whether only the owner knows the level of this shown limit in a large cluster. */
+export function needsAllCounts({ rate, algorithm }: LimitPolicy): boolean {
+  const opensOnFirstHit = algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
+  return opensOnFirstHit || rate.periodMs >= HOUR_MS
+}
+
 /** A key that has used more is busy. Infinite if the list has no levels for these limits. */
 export function quietTokens(state: RuleState, hasAllCounts: boolean): number {
   const limit = shownLimit(state)
   const { rate, burst } = limit.policy
   if (state.rule.hasNoHeaders) return Number.POSITIVE_INFINITY
   const isListedExactly = hasAllCounts && !isCounted(limit)
-  if (rate.periodMs >= HOUR_MS || limit.algorithm.opensOnFirstHit)
-    return isListedExactly ? 0 : Number.POSITIVE_INFINITY
+  if (needsAllCounts(limit.policy)) return isListedExactly ? 0 : Number.POSITIVE_INFINITY
   // Also for a window whose counts would do, because a peer may already take the cluster for large.
   if (!isListedExactly || isNearWhenBusy(state)) return burst * BUSY_SHARE
   return Math.min(burst * BUSY_SHARE, (BUSY_MS * rate.count) / rate.periodMs)
