@@ -9,24 +9,35 @@ const client = createClient({ onFailure: 'open' })
 const strict = createClient({ onFailure: 'closed' })
 const app = Fastify({ trustProxy: ['loopback', '10.0.0.0/8'] })
 
-const apiKeys = new Set(['key-1', 'key-2', 'key-3'])
-const apiKey = ({ headers }: FastifyRequest) => `${headers['x-api-key']}`
+const users = new Map([
+  ['key-1', 'ada'],
+  ['key-2', 'bob'],
+  ['key-3', 'eve'],
+])
+const userOf = ({ headers }: FastifyRequest) => users.get(`${headers['x-api-key']}`)
 const onRequest = async (request: FastifyRequest, reply: FastifyReply) => {
-  if (!apiKeys.has(apiKey(request))) return reply.code(401).send()
+  if (!userOf(request)) return reply.code(401).send()
 }
-const customer = { key: apiKey, hook: 'preHandler' } as const
+const customer = { key: userOf, hook: 'preHandler' } as const
 
 await app.register(rateLimit, { client })
 
+const userOrAddress = (request: FastifyRequest) =>
+  userOf(request) ? `user:${userOf(request)}` : clientNetworkKey(request)
+app.get('/api', { config: { weir: { rule: 'api', key: userOrAddress } } }, () => 'hello')
+
 type Login = { Body: { user?: string; password?: string } | undefined }
+const userName = (request: FastifyRequest) =>
+  String((request.body as Login['Body'])?.user).toLowerCase()
 const userAndAddress = (request: FastifyRequest) =>
-  `${(request.body as Login['Body'])?.user?.toLowerCase()} ${clientNetworkKey(request)}`
+  `${userName(request)} ${clientNetworkKey(request)}`
 const login = async ({ body }: FastifyRequest<Login>, reply: FastifyReply) =>
   reply.code(body?.password === 'secret' ? 200 : 401).send()
 
 await app.register(async (logins) => {
   await logins.register(rateLimit, { client: strict, rule: 'login-address' })
   await logins.register(rateLimit, { client: strict, rule: 'login-user', key: userAndAddress })
+  await logins.register(rateLimit, { client: strict, rule: 'login-account', key: userName })
   logins.post<Login>('/login', login)
 })
 

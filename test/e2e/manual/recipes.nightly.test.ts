@@ -33,7 +33,7 @@ export function createClient(options) {
 
 /** Starts the job of the recipes. */
 const SUMMARY = `app.get('/summary', async (request, response) => {
-  response.send(await summarise(apiKey(request), request.get('x-text') ?? 'a long text'))
+  response.send(await summarise(request.get('x-api-key'), request.get('x-text') ?? 'a long text'))
 })
 `
 
@@ -72,7 +72,8 @@ class Servers {
     // In this process, because an owner that is late would change what the tests count.
     const options = {
       ...SMALL_TABLES,
-      rules: parse(RECIPE_RULES.Express),
+      // The limit per minute would refill during a test.
+      rules: parse(RECIPE_RULES.Express.replace('100/m }', '100/d }')),
       clock: this.clock,
     }
     const first = await createNode({ ...options, name: 'n1', cluster: {} })
@@ -116,7 +117,7 @@ async function providerOfTest(respond: ToyProvider['respond']): Promise<ToyProvi
 
 /** The number of requests that pass before the first is denied. */
 async function passed(send: () => Promise<number>): Promise<number> {
-  for (let count = 0; count < 70; count++) if ((await send()) === 429) return count
+  for (let count = 0; count < 150; count++) if ((await send()) === 429) return count
   return Number.POSITIVE_INFINITY
 }
 
@@ -126,6 +127,30 @@ describe.each(['Express', 'Fastify'])('the recipes with %s on two servers', (fra
   const post = servers.post.bind(servers)
   beforeAll(() => servers.start(framework))
   afterAll(() => servers.stop())
+
+  test('limit the user if signed in, otherwise the address', async () => {
+    const ask = (key: string, address: string) =>
+      get('/api', { 'x-api-key': key, 'x-forwarded-for': address })
+    let sent = 0
+    const ofUser = await passed(() => ask('key-1', `198.51.100.${sent++}`))
+    const ofAddress = await passed(() => ask(`invented-${sent++}`, '198.51.100.1'))
+    for (const count of [ofUser, ofAddress]) {
+      expect(count).toBeGreaterThanOrEqual(100)
+      expect(count).toBeLessThanOrEqual(125)
+    }
+    expect(await ask('key-2', '198.51.100.1')).toBe(200)
+    expect(await ask('', '198.51.100.2')).toBe(200)
+  })
+
+  test('limit guesses for one user from many addresses', async () => {
+    const guess = (user: string, host: number) =>
+      post('/login', { user, password: 'guess' }, { 'x-forwarded-for': `192.0.2.${host}` })
+    for (let sent = 0; sent < 15; sent++) await guess('Dave', 0)
+    // The refused guesses of the first address have taken nothing from the account.
+    let host = 1
+    expect(await passed(() => guess('dave', host++))).toBe(25)
+    expect(await guess('erin', host)).toBe(401)
+  })
 
   test('limit logins by user and address', async () => {
     const login = (user: string, address: string) =>
