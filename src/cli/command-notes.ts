@@ -18,6 +18,43 @@ With --workers, send signals to the parent, because workers ignore them:
   - A worker that dies is restarted after 0.5 s. The delay doubles each time it
     dies within a minute, up to 30 s.
   - If a worker fails at its first start, all stop, with its exit code.`,
+  ratelimit: `
+Ports:
+  GRPC_PORT        gRPC, /json and /healthcheck
+  PORT             /json, /metrics, and the probes /healthcheck, /livez, /readyz
+  PROMETHEUS_ADDR  the probes and the metrics
+  DEBUG_PORT       the admin listener with /rlconfig, closed to other pods
+  WEIR_LISTEN      Weir's own API, which "weir explain" needs (default: a free
+                   port on 127.0.0.1)
+
+These variables also apply to "weir serve --rls". Switches are off by default.
+  SHADOW_MODE
+      no call is refused
+  QUOTA_MODE
+      a call is refused only if it exceeds all its limits
+  STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT
+      a refused call takes nothing from its other limits. This is the default
+      with a rules file
+  MERGE_DOMAIN_CONFIG
+      several files can share a domain
+  HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED
+      the node starts without valid limits, and fails health checks until it
+      has some
+  LIMIT_RESPONSE_HEADERS_ENABLED
+      adds headers, which LIMIT_LIMIT_HEADER, LIMIT_REMAINING_HEADER and
+      LIMIT_RESET_HEADER can rename
+  RESPONSE_DYNAMIC_METADATA
+      with true, the metadata repeats the call. With decision, it says which
+      node decided
+  NEAR_LIMIT_RATIO, PROMETHEUS_PATH
+      for metrics (defaults: 0.8 and /metrics)
+  GRPC_MAX_CONNECTION_AGE, GRPC_MAX_CONNECTION_AGE_GRACE
+      when a gateway must reconnect, and how long its open calls then have
+      (defaults: never, and 1h)
+  CONFIG_GRPC_XDS_CLIENT_ADDITIONAL_HEADERS, CONFIG_GRPC_XDS_NODE_METADATA
+      sent to the xDS server: name:value,... and name=value,...
+  XDS_CLIENT_MAX_MSG_SIZE_IN_BYTES
+      that server's largest configuration (default: 4 MiB)`,
   dev: `
 The demo rules are demo (100/s, overshoot 25%), login (5/h) and plans, whose
 descriptor plan is free (100/month) or premium (10000/month).
