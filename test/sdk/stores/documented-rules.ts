@@ -4,3 +4,7 @@ import { example } from '../../support/manual/page-examples.ts'
 /** The rules file that the documentation shows for the stores. */
 export const RULES_TEXT = example('docs/applications/stores.md', 'yaml')
 export const RULES: object = parse(RULES_TEXT)
+/** With the policy that the page advises for logins. */
+export const SHARE_RULES: object = parse(
+  RULES_TEXT.replace('on_partition: fair', 'on_partition: share'),
+)

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { seededRandom } from '../../../cluster/random.ts'
 import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
-import { RULES } from './documented-rules.ts'
+import { RULES, SHARE_RULES } from './documented-rules.ts'
 import { virtualClient } from './virtual-client.ts'
 
 const STEPS = 1_000
@@ -60,7 +60,7 @@ describe('random sequences give the same counts and reset times as the memory st
 })
 
 test('on a third of the nodes, hits count three times until the split ends', async () => {
-  const cluster = await MemoryCluster.start(3, RULES)
+  const cluster = await MemoryCluster.start(3, SHARE_RULES)
   const store = storeAt(cluster, 0, 3_600_000)
   const hit = async () => (await cluster.until(store.increment('alice'))).totalHits
   cluster.setCut(0, true)

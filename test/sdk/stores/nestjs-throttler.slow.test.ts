@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
-import { RULES } from './documented-rules.ts'
+import { RULES, SHARE_RULES } from './documented-rules.ts'
 import { virtualClient } from './virtual-client.ts'
 
 const HOUR_MS = 3_600_000
 
-async function startStorages() {
-  const cluster = await MemoryCluster.start(3, RULES)
+async function startStorages(rules = RULES) {
+  const cluster = await MemoryCluster.start(3, rules)
   const storages = cluster.nodes.map(
     (_, index) => new WeirThrottlerStorage({ client: virtualClient(cluster, index) }),
   )
@@ -44,7 +44,7 @@ test.each([0, 1, 2])('a block outlasts node %i, and ends in time', async (index)
 })
 
 test('a key that only exceeds the share of its side of a split is not blocked', async () => {
-  const { cluster, hit } = await startStorages()
+  const { cluster, hit } = await startStorages(SHARE_RULES)
   const passes = () => cluster.until(hit(0, 'alice', HOUR_MS))
   cluster.setCut(0, true)
   await cluster.pause(5_000)
