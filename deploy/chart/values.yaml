@@ -37,12 +37,13 @@ checkRules: true
 secretName: ""
 
 # Addresses and networks of your ingress, such as [10.244.0.0/16]. Without them, all its clients have
-# the same `{ip}`.
+# the same `{ip}`, and `weir doctor` warns. Each pod in these networks can choose the address of a client.
 trustedProxies: []
 
 # For the ports of clients and gateways. Nodes always encrypt what they send to each other.
 tls:
-  # A Secret with `tls.crt` and `tls.key`. Nodes apply a renewed certificate while they run.
+  # A Secret with `tls.crt` and `tls.key`. Applications then ask https://. Nodes apply a renewed certificate
+  # while they run.
   secretName: ""
   # Clients need a certificate that `ca.crt` of this Secret has signed. `helm test` presents the certificate of
   # the nodes, so it must be valid for clients, too. Give Prometheus its certificate in `monitoring.tlsConfig`.
@@ -67,13 +68,13 @@ envFrom: []
 volumes: []
 volumeMounts: []
 
-# For Redis clients (docs/applications/redis.md). A rule must have `limits_from_request: true`.
+# Port 6380, for Redis clients (docs/applications/redis.md). A rule must have `limits_from_request: true`.
 redis:
   enabled: false
   # A Secret with `redis.token`, the access tokens that clients need as a password.
   tokenSecretName: ""
 
-# For Envoy and gateways with its protocol (docs/applications/envoy.md). Only these namespaces reach the port.
+# Port 8081, for Envoy and its gateways (docs/applications/envoy.md). Only these namespaces reach it.
 rls:
   enabled: false
   namespaces: [istio-system, envoy-gateway-system, kgateway-system, projectcontour]
