@@ -13,6 +13,7 @@ import {
   PYTHON_PACKAGE,
   pythonWith,
 } from '../../clients/python-package.ts'
+import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { example } from '../../support/manual/page-examples.ts'
@@ -85,7 +86,7 @@ const APPLICATIONS: readonly Application[] = [
   },
   {
     name: 'Flask',
-    code: example(PAGE, 'python'),
+    code: readRepositoryFile('test/applications/flask/plans.py'),
     skip: noPython,
     async install(code, port) {
       await installPython(folder, PYTHON_PACKAGE, 'flask')
