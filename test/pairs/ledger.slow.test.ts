@@ -197,3 +197,27 @@ test('under `overshoot`, the first check after an override shows the quota that 
   expect(wrong).toEqual([])
   expect(lines.at(-1)).toContain('23 left')
 })
+
+const FIRST_HIT = { algorithm: 'fixed-window', opens: 'first-hit', rate: '90/30d' } as const
+
+test.each([
+  [{ algorithm: 'fixed-window', rate: '60/30d' }, FIRST_HIT],
+  [{ algorithm: 'sliding-window', rate: '240/30d' }, FIRST_HIT],
+  [{ algorithm: 'calendar-window', rate: '60/month' }, { rate: '90/30d' }],
+] as const)(
+  'under `overshoot`, usage under %j shows in the first answer by %j',
+  async (sent, own) => {
+    const steps: Sequence['steps'] = [
+      { action: 'send', limits: [sent] },
+      { action: 'check', node: 2, cost: 3 },
+      { action: 'send' },
+      { action: 'check', node: 0, cost: 4 },
+      { action: 'check', node: 0, cost: 1 },
+    ]
+    const properties = { overshoot: 12, limits_from_request: true } as const
+    const file = { properties, limits: { free: [own], pro: limits }, other: limits }
+    const { wrong, lines } = await play({ key: 'key-938', file, steps }, 742_822_955)
+    expect(wrong).toEqual([])
+    expect(lines.at(-1)).toContain('by at_once, 82 left')
+  },
+)

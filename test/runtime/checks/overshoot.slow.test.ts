@@ -210,3 +210,17 @@ test.each([
     used.push((await cluster.check({ ...check, cost: 0, usage: true })).used)
   expect(used).toEqual(checks.map(() => 1))
 })
+
+test('a key that keeps a history for other tiers is admitted at once after its bucket has refilled', async () => {
+  const tiers = {
+    free: { limits: [{ rate: '600/h' }, { rate: '10000/month' }] },
+    pro: { limits: [{ rate: '50000/d' }, { rate: '1000000/month' }] },
+  }
+  const rule = { name: 'api', ...TIERED, tiers_count: 'together', overshoot: OVERSHOOT }
+  const cluster = await MemoryCluster.start(3, { version: 1, tiers, rules: [rule] })
+  const check = { rule: 'api', key: cluster.keyOf('api', 1) }
+  for (let sent = 0; sent < 3; sent++) {
+    await cluster.pause(20_000)
+    expect(await cluster.check(check)).toMatchObject({ decidedBy: 'at_once', remaining: 599 })
+  }
+})

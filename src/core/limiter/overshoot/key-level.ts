@@ -1,11 +1,13 @@
 import { alignedWindow, windowEndMs } from '../algorithms/aligned-window.ts'
 import { hasBillingDay } from '../algorithms/billing-window.ts'
+import { usedElsewhere } from '../changes/use-elsewhere.ts'
 import type { Decision } from '../decision.ts'
 import type { KeyHash } from '../key-hash.ts'
 import { usageOf } from '../key-usage.ts'
 import type { Limit } from '../limit.ts'
 import type { LimitPolicy } from '../policy.ts'
 import type { KeyStore } from '../store/key-store.ts'
+import { NO_ROW } from '../store/key-table.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { takeOverTokens } from './overshoot-limits.ts'
 
@@ -92,6 +94,28 @@ export function busyLevel(
   const freeInMs =
     drainPerMs > 0 ? units / drainPerMs : store.timeToFreeMs(row, state.shownIndex, units, nowMs)
   return { used: Math.ceil(units / tokenUnits), freeAtMs: nowMs + Math.floor(freeInMs) }
+}
+
+/**
+ * For the source `list`, and a key that is not listed. Under a long limit, that usually means an unused key. But
+ * the owner lists no level for a window that the counts give, and the key may have had such limits until now.
+ */
+export function bringsUnlistedUse(state: RuleState, key: KeyHash, nowMs: number): boolean {
+  const { store, tables, shownIndex } = state
+  if (tables === undefined || quietTokens(state, true) > 0) return false
+  const others = tables
+    .otherRows(store, key)
+    .filter((other) => !mayAddHistories(other.store, store))
+  const used = others.length > 0 && usedElsewhere(shownLimit(state), others, nowMs)
+  return used && store.replicatedLevel(NO_ROW, shownIndex, nowMs, used) > 0
+}
+
+/** Like `addsHistories`, for a replica, which knows only the slices. Shared tables have up to twice as long ones. */
+function mayAddHistories(variant: KeyStore, { limits }: KeyStore): boolean {
+  if (variant.limits.length <= limits.length) return false
+  return limits.every(({ sliceMs }, index) => {
+    return Math.floor((variant.limits[index] as Limit).sliceMs / sliceMs) === 1
+  })
 }
 
 /** For the source `counts`. */

@@ -5,6 +5,7 @@ import type { BackendCheck } from '../../limiter/check.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import { createRuleHasher, type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import {
+  bringsUnlistedUse,
   decisionAt,
   type KeyLevel,
   type LevelSource,
@@ -154,6 +155,8 @@ export class Overshoot {
     if (tokens > cap || peer.outgoing.size >= PEER_REPORTS_MAX) return 'cap'
     const hasOtherLimits = listing !== undefined && listing.limitsId !== state.limitsId
     if (hasOtherLimits || !this.#ownerKnowsLimits(check, peer)) return 'key_limits'
+    if (source === 'list' && listing === undefined && bringsUnlistedUse(state, key, nowMs))
+      return 'key_limits'
     const decision = decisionAt(state, this.#levelAfter(check, source, listing, nowMs), nowMs)
     const isNear =
       decision.remaining < 0 ||
