@@ -221,3 +221,26 @@ test.each([
     expect(lines.at(-1)).toContain('by at_once, 82 left')
   },
 )
+
+test.each([
+  [{ action: 'reset', node: 2 }, 78],
+  [{ action: 'refund', node: 2, cost: 200 }, 36],
+] as const)(
+  '%j reaches a window that has replaced permits at a former fallback',
+  async (step, left) => {
+    const atFallback = { action: 'check', node: 1, cost: 12, cut: 0 } as const
+    const steps: Sequence['steps'] = [
+      { action: 'penalty', node: 0, cost: 242 },
+      atFallback,
+      { action: 'file', limits: [FIRST_HIT, FIRST_HIT] },
+      step,
+      atFallback,
+    ]
+    const free = [FIRST_HIT, { algorithm: 'concurrency', count: 120, expires: '30d' }] as const
+    const properties = { on_partition: 'fair' } as const
+    const file = { properties, limits: { free, pro: limits }, other: limits }
+    const { wrong, lines } = await play({ key: 'key-292', file, steps }, 242_823_126)
+    expect(wrong).toEqual([])
+    expect(lines.at(-1)).toContain(`by replica, ${left} left`)
+  },
+)

@@ -1,3 +1,4 @@
+import { hasPermits } from '../adjustments/permits.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/copied-use.ts'
 import { hasDebts, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
@@ -103,6 +104,19 @@ function subtractCredits(before: BeforeMerge, tokens: number, nowMs: number): vo
   const counted = assumedLevel(before, nowMs)
   const lowered = levelAfterReturn(limit, weight, before.level, units, counted)
   store.setLevel(row, index, Math.min(before.level, lowered), nowMs)
+}
+
+/**
+ * Call it after credits of another node. A window that has replaced permits has only their counts, but may
+ * continue the level of a former window. It then gets too few credits, so those of the other limits lower it.
+ */
+export function subtractUncounted(place: TableRow, tokens: number, nowMs: number): void {
+  const { store, row } = place
+  if (hasPermits(store.limits) || store.chargedMultiplier(row) !== 1) return
+  for (const [index, { algorithm }] of store.limits.entries()) {
+    const before = algorithm.opensOnFirstHit && beforeMerge(place, index, nowMs)
+    if (before && before.level > assumedLevel(before, nowMs)) subtractCredits(before, tokens, nowMs)
+  }
 }
 
 /**

@@ -2,7 +2,12 @@ import type { Counts, CountsBlock, MergeResult } from '../../../../crdt/counts.t
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import type { TableRow } from '../changes/use-elsewhere.ts'
-import { applyLateCounts, applyUseOfPeer, beforeMerge } from '../level/late-counts.ts'
+import {
+  applyLateCounts,
+  applyUseOfPeer,
+  beforeMerge,
+  subtractUncounted,
+} from '../level/late-counts.ts'
 import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
@@ -203,6 +208,7 @@ export class CountsMerger {
     const tokens = this.#applyEntry(place, row, block, at, nowMs)
     if (tokens > 0 && !isCredit) this.#onUse(block.rule, store.table.hi(key), store.table.lo(key))
     if (!isActing && tokens > 0) applyUseOfPeer(place, tokens, isCredit, nowMs)
+    if (isActing && isCredit && tokens > 0) subtractUncounted(place, tokens, nowMs)
   }
 
   /**
