@@ -26,6 +26,8 @@ export interface Series {
   readonly colour?: string
   /** Whether this line hides others with equal values. Default: the last one does. */
   readonly isInFront?: boolean
+  /** Thin and grey, because it is not the subject of the chart. */
+  readonly isMuted?: boolean
 }
 
 /** A period with a fault, as a shaded area. */
@@ -70,7 +72,8 @@ export function lineChart({
     mark: { type: 'line', clip: points.length > DOTS_MAX, ...style },
     encoding: { x: xAxis.encoding, y: yAxis.encoding },
   })
-  const colourOf = ({ colour }: Series, index: number) => colour ?? seriesColour(index)
+  const colourOf = ({ colour, isMuted }: Series, index: number) =>
+    isMuted ? COLOURS.axis : (colour ?? seriesColour(index))
   const ends = series.map(({ points = [], formula = [] }) => {
     return yAxis.pixelOf([...formula, ...points].at(-1)?.y ?? 0, widePlot)
   })
@@ -92,14 +95,17 @@ export function lineChart({
     ...backToFront.flatMap(([index, { points = [], ...rest }]) => {
       const color = colourOf(rest, index)
       const hasDots = points.length <= DOTS_MAX
-      return points.length === 0 ? [] : [line(points, { color, point: hasDots && { color } })]
+      const style = { color, point: hasDots && { color }, ...(rest.isMuted && { strokeWidth: 1 }) }
+      return points.length === 0 ? [] : [line(points, style)]
     }),
   ]
   const layers = (plot: PlotSize, places: readonly Point[]) => [
     ...periods.flatMap((period) => shade(period, xAxis, plot)),
     ...curves,
     ...series.map((one, index) => {
-      const style = { color: colourOf(one, index), fontWeight: BOLD }
+      const style = one.isMuted
+        ? { color: COLOURS.quiet }
+        : { color: colourOf(one, index), fontWeight: BOLD }
       return textAt(one.name, places[index] as Point, style)
     }),
   ]

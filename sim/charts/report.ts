@@ -12,6 +12,8 @@ export interface Report {
   readonly findings?: readonly Finding[]
   /** Only in a forecast: the limits of the rule that the demand never reaches. */
   readonly unreachedLimits?: readonly string[]
+  /** Only in the forecast of a split. */
+  readonly verdict?: SplitVerdict
   /** The command that repeats the run, with its seed. */
   readonly command: string
   /** The most important numbers. */
@@ -22,7 +24,27 @@ export interface Report {
   readonly method?: readonly string[]
 }
 
-export interface Finding {
+/** The percentages of the first finding about a policy, as it prints them. */
+export interface SplitVerdict {
+  readonly policy: string
+  /** The requests above the limit, of those that one exact limiter admits. */
+  readonly aboveLimitPercent: number
+  /** The refused requests of a key within its limit, of all its requests. */
+  readonly lostAtAllNodesPercent: number
+  /** The same if the key keeps to one node of the smallest side. */
+  readonly lostAtOneNodePercent: number
+}
+
+interface ReportPart {
+  /** Programs may read it, but people see the same numbers elsewhere in the report. */
+  readonly isOnlyInJson?: boolean
+}
+
+export function isShown({ isOnlyInJson }: ReportPart): boolean {
+  return !isOnlyInJson
+}
+
+export interface Finding extends ReportPart {
   /** What the text is about, such as a policy. */
   readonly subject?: string
   readonly text: string
@@ -46,7 +68,7 @@ export interface Figure {
   readonly spec: ChartSpec
 }
 
-export interface Table {
+export interface Table extends ReportPart {
   readonly title: string
   readonly caption?: string
   /** Programs find a column by its `label`, which never changes. People see `heading`, if there is one. */
@@ -59,7 +81,7 @@ export type Cell = string | number
 
 /** A table with a row for each item. `columns` has the cell of an item for each label. */
 export function tableOf<Item>(
-  text: Pick<Table, 'title' | 'caption'>,
+  text: Omit<Table, 'columns' | 'rows'>,
   items: readonly Item[],
   columns: Readonly<Record<string, (item: Item) => Cell>>,
 ): Table {

@@ -1,7 +1,7 @@
 import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { alignColumns, renderTable } from '../../src/base/terminal/table.ts'
 import type { Terminal } from '../../src/base/terminal/terminal.ts'
-import type { Finding, Report, Table } from '../charts/report.ts'
+import { type Finding, isShown, type Report, type Table } from '../charts/report.ts'
 import { nodeCount, type OwnCluster } from '../studies/forecast/own-cluster.ts'
 import type { Study, StudyOptions, StudyProgress } from '../studies/study.ts'
 import { withSizeWarning } from '../studies/supported-size.ts'
@@ -45,7 +45,7 @@ export async function runStudy(
     ...results,
   }
   screen.clear()
-  if (json) terminal.print(JSON.stringify(withoutFigures(report)))
+  if (json) terminal.print(JSON.stringify({ ...report, figures: undefined }))
   else for (const line of reportLines(report, terminal)) terminal.print(line)
   if (folder !== undefined) await writeReportFiles(report, folder, terminal)
   return 'ok'
@@ -61,13 +61,9 @@ function progressTo(screen: CommandContext['screen']): StudyProgress {
   }
 }
 
-function withoutFigures(report: Report): Record<keyof Omit<Report, 'figures'>, unknown> {
-  const { title, lead, findings, unreachedLimits, command, facts, tables, method } = report
-  return { title, lead, findings, unreachedLimits, command, facts, tables, method }
-}
-
 function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'>): string[] {
-  const { title, lead, findings = [], facts, tables, method = [] } = report
+  const { title, lead, facts, tables, method = [] } = report
+  const findings = report.findings?.filter(isShown) ?? []
   const paragraph = (text: string) => alignColumns([[text]], terminal.columns)
   const findingLines = ({ subject, text, code }: Finding, index: number) => [
     ...(subject === undefined && findings[index - 1]?.subject !== undefined ? [''] : []),
@@ -78,7 +74,7 @@ function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'
     [terminal.bold(title), ...paragraph(lead)],
     findings.filter(({ isConclusion }) => !isConclusion).flatMap(findingLines),
     facts.map(({ label, value }) => `${label}: ${value}`),
-    ...tables.map((table) => tableLines(table, terminal)),
+    ...tables.filter(isShown).map((table) => tableLines(table, terminal)),
     method.length === 0 ? [] : [terminal.bold('Method'), ...method.flatMap(paragraph)],
     findings.filter(({ isConclusion }) => isConclusion).flatMap(findingLines),
   ]

@@ -1,4 +1,12 @@
-import type { Cell, Fact, Figure, Finding, Report, Table } from '../charts/report.ts'
+import {
+  type Cell,
+  type Fact,
+  type Figure,
+  type Finding,
+  isShown,
+  type Report,
+  type Table,
+} from '../charts/report.ts'
 import { COLOURS, DARK_COLOURS, FONT, SERIES_COLOURS, textWidth } from '../charts/theme.ts'
 
 /** The SVG texts of a figure, without its title. */
@@ -42,10 +50,10 @@ ${pageStyle()}
 <main>
 <h1>${escapeHtml(title)}</h1>
 <p class="lead">${escapeHtml(lead)}</p>
-${findings.map(findingParagraph).join('\n')}
+${findings.filter(isShown).map(findingParagraph).join('\n')}
 ${factList(facts)}
 ${figures.map((figure, index) => figureSection(figure, drawings[index] as Drawing)).join('\n')}
-${tables.map(tableSection).join('\n')}
+${tables.filter(isShown).map(tableSection).join('\n')}
 <section>
 <h2>Method</h2>
 ${method.map((text) => `<p class="caption">${escapeHtml(text)}</p>`).join('\n')}

@@ -20,7 +20,7 @@ import {
 } from '../../charts/report.ts'
 import { COLOURS, stackedCharts } from '../../charts/theme.ts'
 import { boundOfSplit, splitInTwo } from '../../scenarios/splits.ts'
-import { adviceByAim } from '../partition/policy-advice.ts'
+import { ADVICE_BY_AIM } from '../partition/policy-advice.ts'
 import { silentS } from '../protocol.ts'
 import { GridRunner, type Study } from '../study.ts'
 import { idealDecisions, metricsOf, type RunMetrics, type RunReport } from './accuracy-metrics.ts'
@@ -138,19 +138,12 @@ function findingsOf(runs: readonly ComparedRun[]): Finding[] {
   const shown = runs.filter(
     ({ architecture }) => WEIR_POLICIES.has(architecture) || architecture === replicatedStoreLocal,
   )
-  const costs = runs.flatMap(({ architecture, whole }) => {
-    const policy = WEIR_POLICIES.get(architecture)
-    const { overshoot: aboveLimit, honestRefused } = whole
-    return policy === undefined
-      ? []
-      : [{ policy, aboveLimit, honestRefused, refusedWrongly: honestRefused }]
-  })
   return [
     ...shown.map(({ architecture, outage, split, whole }) => ({
       subject: architecture.name,
       text: `The greedy customer gets ${formatPercent(outage.hotOverIdeal)} of the limit in the outage, and ${formatPercent(split.hotOverIdeal)} in the split. The customer within the limit loses ${formatNumber(whole.honestRefused)} of ${formatNumber((HONEST_PER_S * END_MS) / 1_000)} requests.`,
     })),
-    ...adviceByAim(costs),
+    ...ADVICE_BY_AIM,
   ]
 }
 

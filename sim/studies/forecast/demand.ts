@@ -1,5 +1,6 @@
 import type { Random } from '../../../cluster/random.ts'
 import { formatNumber } from '../../charts/format-number.ts'
+import { isDraining } from '../../checkers/model/meter.ts'
 import { otherKeysText } from '../other-keys.ts'
 import { formatSeconds, type KeyRequest, type OwnCluster } from './own-cluster.ts'
 
@@ -115,13 +116,16 @@ export function demandText(cluster: OwnCluster): string {
 }
 
 function ownDemandText(cluster: OwnCluster): string {
-  const { demand, splitMs } = cluster
+  const { rule, demand, splitMs } = cluster
   if (demand.type === 'log') {
     const keys = new Set(demand.requests.map(({ key }) => key)).size
     return `The demand is the busiest ${formatSeconds(splitMs)} of ${demand.label}: ${formatNumber(demand.requests.length)} requests of ${formatNumber(keys)} ${keys === 1 ? 'key' : 'keys'}.`
   }
   const perS = demandPerS(cluster)
-  return `One key sends ${formatNumber((perS * splitMs) / 1_000)} requests in ${formatSeconds(splitMs)}, ${formatNumber(perS / allowedPerS(cluster))} times its limit.`
+  // A bucket allows more than its burst, so "its limit" would contradict the results.
+  const allowed = Math.round((allowedPerS(cluster) * splitMs * rule.cost) / 1_000)
+  const isBurst = rule.counter.limits.some((limit) => isDraining(limit) && limit.burst === allowed)
+  return `One key sends ${formatNumber((perS * splitMs) / 1_000)} requests in ${formatSeconds(splitMs)}, ${formatNumber(perS / allowedPerS(cluster))} times its ${isBurst ? 'burst' : 'limit'}.`
 }
 
 /** How the demand is simulated, for the method of a report. */

@@ -179,6 +179,7 @@ function watchAdmissions(world: Simulation): ReadonlyMap<number, number> {
 function multiplied(checks: WrongDecisions, factor: number): WrongDecisions {
   return {
     requested: checks.requested * factor,
+    allowed: checks.allowed * factor,
     admitted: checks.admitted * factor,
     aboveLimit: checks.aboveLimit * factor,
     refusedWrongly: checks.refusedWrongly * factor,

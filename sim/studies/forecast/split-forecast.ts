@@ -1,9 +1,15 @@
 import { FORGET_AFTER_MS } from '../../../cluster/timing.ts'
-import type { OnPartition } from '../../../src/core/limiter/policy.ts'
-import { barChart } from '../../charts/bar-chart.ts'
+import { DEFAULT_ON_PARTITION, type OnPartition } from '../../../src/core/limiter/policy.ts'
 import { formatNumber, formatPercent, roundTo } from '../../charts/format-number.ts'
 import { lineChart } from '../../charts/line-chart.ts'
-import { type Figure, type Finding, type Table, tableOf } from '../../charts/report.ts'
+import {
+  type Figure,
+  type Finding,
+  type SplitVerdict,
+  type Table,
+  tableOf,
+} from '../../charts/report.ts'
+import { COLOURS } from '../../charts/theme.ts'
 import { isSliding } from '../../checkers/model/meter.ts'
 import { HONEST_SHARE } from '../honest-customer.ts'
 import { COMPARED_POLICIES, policyAdvice } from '../partition/policy-advice.ts'
@@ -45,22 +51,39 @@ interface Run {
   readonly oneSidedProbe: readonly WrongDecisions[]
 }
 
+type Key = 'demand' | 'evenProbe' | 'oneSidedProbe'
+
 /** All seeds of one policy. */
 interface Outcome {
   readonly name: OnPartition | typeof NO_SPLIT
+  /** Whether this is the policy of the user's rule. */
+  readonly isOwn: boolean
   readonly runs: readonly Run[]
 }
 
-/** Forecasts what a split does to the user's rule under each policy. */
+const POLICY_TEXTS: Readonly<Record<OnPartition, string>> = {
+  majority:
+    'each side admits its share of the limit. After 10 s, a side with more than half of the nodes admits the whole limit.',
+  share: 'each side admits its share of the limit.',
+  closed: 'only a side with more than half of the nodes admits requests.',
+  open: 'each side admits the whole limit.',
+  fair: 'each side admits the whole limit, burst included, until it refuses a key. Then that key gets the share of the side. A majority that misses only one node keeps the whole limit.',
+}
+
+/** Forecasts what a split does to the user's rule under its policy, and under the others. */
 export function forecastSplit(
   cluster: OwnCluster,
   { seed, seeds = defaultSeeds(cluster), onPartition }: StudyOptions,
   progress: StudyProgress,
 ): StudyReport {
+  const { rule } = cluster
+  const present = rule.counter.onPartition ?? DEFAULT_ON_PARTITION
+  const place = rule === EXAMPLE_RULE ? undefined : rule.label
   const policies = onPartition === undefined ? COMPARED_POLICIES : [onPartition]
   const grid = new GridRunner((policies.length + 1) * seeds, progress)
   const measure = (name: Outcome['name']): Outcome => ({
     name,
+    isOwn: name === present && place !== undefined,
     runs: grid.measure(
       seedsFrom(seed, seeds),
       (one) => `${name}, seed ${one.seed}`,
@@ -69,37 +92,31 @@ export function forecastSplit(
   })
   const outcomes = policies.map(measure)
   const healthy = measure(NO_SPLIT)
-  const { rule, splitMs } = cluster
-  const costs = outcomes.map(({ name, runs }) => ({
-    policy: name as OnPartition,
-    aboveLimit: mean(runs.map((run) => aboveLimit(run))),
-    refusedWrongly: mean(runs.map((run) => refusedOfAllKeys(run))),
-    honestRefused: mean(
-      runs.map((run) => refusedOfAllKeys(run) - after(run.demand).refusedWrongly),
-    ),
-  }))
+  const judged = onPartition ?? present
+  const first = outcomes[policies.indexOf(judged)] as Outcome
+  const others = outcomes.filter((outcome) => outcome !== first)
   const unreached = unreachedLimitsOf(
     cluster,
     healthy.runs.map((run) => run.reachedLimits),
   )
-  const place = rule === EXAMPLE_RULE ? undefined : rule.label
-  const advice = policyAdvice(costs, rule.counter.onPartition ?? 'majority', place)
+  const who = demandName(cluster, unreached)
   return {
-    title: `A split of ${formatSeconds(splitMs)} in a cluster of ${nodeCount(cluster)}`,
+    title: `A split of ${formatSeconds(cluster.splitMs)} in a cluster of ${nodeCount(cluster)}`,
     lead: `The nodes split into sides of ${sidesText(cluster)}, with ${ruleText(rule)}. ${demandText(cluster)} The figures are averages, with the range of all runs in brackets.`,
     unreachedLimits: unreached.texts,
+    verdict: verdictOf(first),
     findings: [
       ...unreached.findings,
-      ...outcomes.map(findingOf),
+      findingOf(cluster, first, who),
+      ...others.map((other) => ({ ...findingOf(cluster, other, who), isOnlyInJson: true })),
+      whyFinding(cluster, judged, first),
       ...healthyFindings(cluster, healthy),
-      ...excessFindings(cluster, outcomes),
       ...warnings(cluster).map((text) => ({ text })),
-      // Without any excess, the line for the rules file would favour the policy that limits least.
-      ...advice.filter(({ code }) => code === undefined || !unreached.areAll),
+      ...(onPartition === undefined ? policyAdvice(present, place) : []),
     ],
     facts: [],
-    figures: figuresOf(outcomes, splitMs, unreached),
-    tables: [resultsTable([...outcomes, healthy])],
+    figures: figuresOf([first, ...others], cluster, who, unreached),
+    tables: [resultsTable([...outcomes, healthy]), policiesTable([first, ...others, healthy], who)],
     method: methodOf(cluster, seeds),
   }
 }
@@ -140,49 +157,86 @@ function runOnce(
   return { reachedLimits: run.reachedLimits, demand, evenProbe, oneSidedProbe }
 }
 
-function after(totals: readonly WrongDecisions[], step = STEPS): WrongDecisions {
-  return totals[step] as WrongDecisions
+/** The totals of a key in each run, after this many steps. */
+function totalsOf({ runs }: Outcome, key: Key, step = STEPS): WrongDecisions[] {
+  return runs.map((run) => run[key][step] as WrongDecisions)
 }
 
-function aboveLimit({ demand }: Run, step = STEPS): number {
-  return after(demand, step).aboveLimit
+function countsOf(
+  outcome: Outcome,
+  key: Key,
+  measure: keyof WrongDecisions,
+  step = STEPS,
+): number[] {
+  return totalsOf(outcome, key, step).map((totals) => totals[measure])
 }
 
-function refusedOfAllKeys({ demand, evenProbe, oneSidedProbe }: Run, step = STEPS): number {
-  const keys = [demand, evenProbe, oneSidedProbe]
-  return keys.reduce((sum, totals) => sum + after(totals, step).refusedWrongly, 0)
+/** The wrong decisions of all runs, in percent of the requests that one exact limiter admits. */
+function percentOf(outcome: Outcome, key: Key, wrong: 'aboveLimit' | 'refusedWrongly'): number {
+  const allowed = mean(countsOf(outcome, key, 'allowed')) || 1
+  return Number.parseFloat(formatPercent(mean(countsOf(outcome, key, wrong)) / allowed))
 }
 
-function demandTotals({ runs }: Outcome): WrongDecisions[] {
-  return runs.map(({ demand }) => after(demand))
+function verdictOf(outcome: Outcome): SplitVerdict {
+  return {
+    policy: outcome.name,
+    aboveLimitPercent: percentOf(outcome, 'demand', 'aboveLimit'),
+    lostAtAllNodesPercent: percentOf(outcome, 'evenProbe', 'refusedWrongly'),
+    lostAtOneNodePercent: percentOf(outcome, 'oneSidedProbe', 'refusedWrongly'),
+  }
 }
 
-function ofDemand(outcome: Outcome, measure: keyof WrongDecisions): number[] {
-  return demandTotals(outcome).map((totals) => totals[measure])
+/** An average that is exact enough to check a percentage: 0.37, or 119.3. */
+function averageOf(outcome: Outcome, measure: keyof WrongDecisions): number {
+  const average = mean(countsOf(outcome, 'demand', measure))
+  return roundTo(average, average < 1 ? 2 : 1)
 }
 
-/** The share of a probe's requests that are refused wrongly, in all runs together. */
-function lostShare({ runs }: Outcome, probe: 'evenProbe' | 'oneSidedProbe'): number {
-  const average = (measure: keyof WrongDecisions) =>
-    mean(runs.map((run) => after(run[probe])[measure]))
-  return average('refusedWrongly') / (average('requested') || 1)
+function demandName({ demand }: OwnCluster, unreached: UnreachedLimits): string {
+  if (demand.type === 'log') return 'the logged traffic'
+  return unreached.areAll ? 'the key' : 'the greedy key'
 }
 
-function findingOf(outcome: Outcome): Finding {
-  const [even, oneSided] = [lostShare(outcome, 'evenProbe'), lostShare(outcome, 'oneSidedProbe')]
+function labelOf({ name, isOwn }: Outcome): string {
+  return isOwn ? `${name} (yours)` : name
+}
+
+function findingOf({ rule, demand }: OwnCluster, outcome: Outcome, who: string): Finding {
+  const { aboveLimitPercent, lostAtAllNodesPercent, lostAtOneNodePercent } = verdictOf(outcome)
+  const isDefault = outcome.name === DEFAULT_ON_PARTITION
+  const isChosen = outcome.isOwn && rule.counter.onPartition !== undefined
+  const policy = isChosen ? 'your' : isDefault ? 'the default' : 'this'
   const loses =
-    even + oneSided === 0
-      ? 'none of its requests, even if it keeps to one node of the smallest side'
-      : `${formatPercent(even)} of its requests, or ${formatPercent(oneSided)} if it keeps to one node of the smallest side`
+    lostAtAllNodesPercent + lostAtOneNodePercent === 0
+      ? 'none of its requests, even'
+      : `${lostAtAllNodesPercent}% of its requests, or ${lostAtOneNodePercent}%`
+  const count = (measure: keyof WrongDecisions) => formatNumber(averageOf(outcome, measure), 6)
+  const above = countsOf(outcome, 'demand', 'aboveLimit')
+  const range = new Set(above).size > 1 ? ` (${rangeText(above)})` : ''
+  const ofRefused =
+    averageOf(outcome, 'refusedWrongly') > 1
+      ? ` ${count('refusedWrongly')} are refused wrongly.`
+      : ''
   return {
     subject: outcome.name,
-    text: `${wrongDecisionsText(demandTotals(outcome))}. A key within its limit loses ${loses}.`,
+    text: `With ${policy} policy, ${who} gets ${aboveLimitPercent}% above its limit${demand.type === 'log' ? ', all keys together' : ''}: the limit allows ${count('allowed')} requests during the split, and ${count('aboveLimit')}${range} pass above it.${ofRefused} A key within its limit loses ${loses} if it keeps to one node of the smallest side.`,
   }
+}
+
+/** What the policy does, and why requests pass above the limit even if it holds the limit. */
+function whyFinding(cluster: OwnCluster, policy: OnPartition, outcome: Outcome): Finding {
+  const holds = policy === 'share' || policy === 'closed'
+  const hasOtherCause = cluster.splitMs > FORGET_AFTER_MS || networkWarnings(cluster).length > 0
+  const ofExcess =
+    holds && averageOf(outcome, 'aboveLimit') >= 1 && !hasOtherCause
+      ? ' The excess comes from the first 2 s, until the nodes notice the split.'
+      : ''
+  return { subject: 'why', text: `Under ${policy}, ${POLICY_TEXTS[policy]}${ofExcess}` }
 }
 
 /** Wrong decisions that no policy causes, if there are any. */
 function healthyFindings({ rule, roundTripMs, loss }: OwnCluster, healthy: Outcome): Finding[] {
-  const totals = demandTotals(healthy)
+  const totals = totalsOf(healthy, 'demand')
   if (mean(totals.map((run) => run.aboveLimit + run.refusedWrongly)) < 1) return []
   const sentences = [
     `Even while nothing fails, ${wrongDecisionsText(totals)}.`,
@@ -194,16 +248,6 @@ function healthyFindings({ rule, roundTripMs, loss }: OwnCluster, healthy: Outco
     rule.counter.leases === true && 'Nodes with a lease decide without asking the owner.',
   ]
   return [{ subject: NO_SPLIT, text: sentences.filter(Boolean).join(' ') }]
-}
-
-/** Why requests pass above the limit even under a policy that holds it. */
-function excessFindings(cluster: OwnCluster, outcomes: readonly Outcome[]): Finding[] {
-  const share = outcomes.find(({ name }) => name === 'share')
-  const hasExcess = share !== undefined && mean(ofDemand(share, 'aboveLimit')) >= 1
-  const hasOtherCause = cluster.splitMs > FORGET_AFTER_MS || networkWarnings(cluster).length > 0
-  const text =
-    'Under share and closed, the excess comes from the first 2 s, until the nodes notice the split. It does not grow afterwards.'
-  return hasExcess && !hasOtherCause ? [{ text }] : []
 }
 
 function warnings(cluster: OwnCluster): string[] {
@@ -218,79 +262,99 @@ function warnings(cluster: OwnCluster): string[] {
   ]
 }
 
+/** The first outcome is the subject of the charts. */
 function figuresOf(
   outcomes: readonly Outcome[],
-  splitMs: number,
+  { splitMs }: OwnCluster,
+  who: string,
   unreached: UnreachedLimits,
 ): Figure[] {
-  const overTime = (title: string, countOf: (run: Run, step: number) => number) => {
-    const series = outcomes.map(({ name, runs }) => {
-      const samples = Array.from({ length: STEPS + 1 }, (_, step) => ({
-        x: (splitMs * step) / STEPS / 1_000,
-        values: runs.map((run) => countOf(run, step)),
-      }))
-      return { name, ...curveOf(samples) }
+  const admissions = (key: Key, ideal: string, resultOf: (verdict: SplitVerdict) => string) => {
+    const curve = (outcome: Outcome, measure: keyof WrongDecisions) =>
+      curveOf(
+        Array.from({ length: STEPS + 1 }, (_, step) => ({
+          x: (splitMs * step) / STEPS / 1_000,
+          values: countsOf(outcome, key, measure, step),
+        })),
+      )
+    const series = outcomes.map((outcome, index) => {
+      const name = `${labelOf(outcome)}: ${resultOf(verdictOf(outcome))}`
+      const { points, band } = curve(outcome, 'admitted')
+      return index === 0 ? { name, points, band, isInFront: true } : { name, points, isMuted: true }
     })
-    return lineChart({ x: { title: 'time since the split began, s' }, y: { title }, series })
+    const formula = curve(outcomes[0] as Outcome, 'allowed').points
+    return lineChart({
+      x: { title: 'time since the split began, s' },
+      y: { title: 'admitted so far, requests' },
+      series: [...series, { name: ideal, formula, colour: COLOURS.ideal }],
+    })
   }
-  const bars = outcomes.flatMap((outcome) => [
-    { name: `${outcome.name}, at all nodes`, value: 100 * lostShare(outcome, 'evenProbe') },
-    {
-      name: `${outcome.name}, at the smallest side`,
-      value: 100 * lostShare(outcome, 'oneSidedProbe'),
-      isMuted: true,
-    },
-  ])
-  const flatLines =
+  const ofUnreached =
     unreached.texts.length === 0
-      ? 'Where a line is flat, the limit holds.'
-      : `No key reaches ${unreached.texts.join(' or ')}, so a flat line says nothing about that.`
+      ? ''
+      : ` No key reaches ${unreached.texts.join(' or ')}, so the chart says nothing about that.`
   return [
     {
       id: 'above-the-limit',
       // The file of a chart has its title, but not its caption.
-      title: `Requests that pass above the limit${unreached.areAll ? ' (the demand reaches no limit)' : ''}`,
-      caption: `${flatLines} Each line is the average, and its band is the range of all runs.`,
-      spec: overTime('above the limit so far, requests', aboveLimit),
-    },
-    {
-      id: 'refused-wrongly',
-      title: 'Wrong refusals, with two keys within their limit',
-      caption:
-        'The sentences and the table count only the demand. This chart adds two keys within their limit: one at all nodes, and one at a single node of the smallest side. Lines with equal values hide each other.',
-      spec: overTime('refused wrongly so far, requests', refusedOfAllKeys),
+      title: `What ${who} gets${unreached.areAll ? ' (the demand reaches no limit)' : ''}`,
+      caption: `The dashed line is what one exact limiter admits. Each other line is the average of a policy, and the band is the range of all runs.${ofUnreached}`,
+      spec: admissions('demand', 'the limit allows', (one) => `${one.aboveLimitPercent}% above`),
     },
     {
       id: 'within-the-limit',
-      title: 'What a key within its limit loses',
-      caption: `The key uses ${formatPercent(HONEST_SHARE)} of its limit. Behind a load balancer its requests arrive at all nodes (blue). A client that stays with one node may be on the smallest side (grey).`,
-      spec: barChart(bars, { title: 'refused wrongly, % of its requests' }),
+      title: 'What a key within its limit gets at one node',
+      caption:
+        'The key keeps to one node of the smallest side. The dashed line is all its requests, and a policy that refuses nothing hides it.',
+      spec: admissions(
+        'oneSidedProbe',
+        'the key sends',
+        (one) => `${one.lostAtOneNodePercent}% lost`,
+      ),
     },
   ]
 }
 
+function policiesTable(outcomes: readonly Outcome[], who: string): Table {
+  const title = `By policy: the requests of ${who}, and what a key within its limit loses`
+  const caption =
+    'The last two columns are those of the key within its limit. The last row shows the same cluster and demand while nothing fails.'
+  return tableOf({ title, caption }, outcomes, {
+    policy: labelOf,
+    admitted: (outcome) => averageOf(outcome, 'admitted'),
+    'refused wrongly': (outcome) => averageOf(outcome, 'refusedWrongly'),
+    'above the limit': (outcome) => averageOf(outcome, 'aboveLimit'),
+    'in percent': (outcome) => `${verdictOf(outcome).aboveLimitPercent}%`,
+    'lost at all nodes': (outcome) => `${verdictOf(outcome).lostAtAllNodesPercent}%`,
+    'lost at one node': (outcome) => `${verdictOf(outcome).lostAtOneNodePercent}%`,
+  })
+}
+
+/** Programs know its title, its labels and the order of its rows. */
 function resultsTable(outcomes: readonly Outcome[]): Table {
   const title = 'Requests of the demand during the split'
   const caption = 'The last row shows the same cluster and demand while nothing fails.'
   const average = (measure: keyof WrongDecisions) => (outcome: Outcome) =>
-    roundTo(mean(ofDemand(outcome, measure)))
-  return tableOf({ title, caption }, outcomes, {
+    roundTo(mean(countsOf(outcome, 'demand', measure)))
+  return tableOf({ title, caption, isOnlyInJson: true }, outcomes, {
     policy: ({ name }) => name,
     admitted: average('admitted'),
     'above the limit': average('aboveLimit'),
-    'range above': (outcome) => rangeText(ofDemand(outcome, 'aboveLimit')),
+    'range above': (outcome) => rangeText(countsOf(outcome, 'demand', 'aboveLimit')),
     'refused wrongly': average('refusedWrongly'),
-    'range refused': (outcome) => rangeText(ofDemand(outcome, 'refusedWrongly')),
+    'range refused': (outcome) => rangeText(countsOf(outcome, 'demand', 'refusedWrongly')),
   })
 }
 
 function methodOf(cluster: OwnCluster, seeds: number): string[] {
+  const honest = (HONEST_SHARE * allowedPerS(cluster) * cluster.splitMs) / 1_000
   return [
+    'Only requests that arrive during the split count. The limit allows what one exact limiter would admit of them: the rest of the burst, and the refill. An admitted request passes above the limit if such a limiter behind the cluster would refuse it. The percentage is the requests above the limit, divided by those that the limit allows.',
+    'Wrong refusals are the further requests that the limit allows. So a key that gets its whole limit has no wrong refusals, even if one side refuses everything.',
+    `A key within its limit sends ${formatNumber(honest)} requests, ${formatPercent(HONEST_SHARE)} of a demand of 1x, and loses those that are refused. One such key asks all nodes, and another keeps to one node of the smallest side.`,
+    ...demandMethod(cluster),
     'A policy says what each side admits. share: its share of the limit. majority: the same, but after 10 s the side with most nodes admits the whole limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit.',
     `Each policy runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The runs differ in the times of requests, and in the side that has the owner of the busiest key. The network has ${networkText(cluster)}.`,
-    'Only requests that arrive during the split count. A request passes above the limit if one exact limiter behind the cluster would refuse it. Wrong refusals are the further requests that an exact limiter would have admitted. So a key that gets its whole limit has no wrong refusals, even if one side refuses everything.',
-    `Two more keys use ${formatPercent(HONEST_SHARE)} of their limit. The advice adds their wrong refusals to those of the demand.`,
-    ...demandMethod(cluster),
     networkMethod(cluster),
   ]
 }

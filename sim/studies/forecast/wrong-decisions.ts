@@ -12,6 +12,8 @@ export interface DecidedRequest extends KeyRequest {
 /** Numbers of requests. */
 export interface WrongDecisions {
   readonly requested: number
+  /** The requests that one exact limiter admits instead of the cluster. */
+  readonly allowed: number
   readonly admitted: number
   /** Admitted requests that one exact limiter behind the cluster would refuse. */
   readonly aboveLimit: number
@@ -36,12 +38,13 @@ export function compareWithExactLimiter(
   return (fromMs, untilMs) => {
     const count = (some: readonly DecidedRequest[]) =>
       some.reduce((sum, { atMs }) => sum + Number(atMs >= fromMs && atMs < untilMs), 0)
-    const [passed, passedWithinLimit] = [count(admitted), count(withinLimit)]
+    const [allowed, passed, passedWithinLimit] = [count(ideal), count(admitted), count(withinLimit)]
     return {
       requested: count(requests),
+      allowed,
       admitted: passed,
       aboveLimit: passed - passedWithinLimit,
-      refusedWrongly: Math.max(0, count(ideal) - passedWithinLimit),
+      refusedWrongly: Math.max(0, allowed - passedWithinLimit),
     }
   }
 }

@@ -148,7 +148,7 @@ function nameOf({ split, policy }: Pick<OverloadRun, 'split' | 'policy'>): strin
   return `${policy}, ${split.name}`
 }
 
-/** The first overloads are those of the split into two sides. */
+/** The first overloads are those of the split into two sides. The first policy is the default. */
 function findingsOf(
   overloads: readonly OverloadRun[],
   allowedLoads: readonly AllowedLoadRuns[],
@@ -156,18 +156,14 @@ function findingsOf(
   // Two nodes can admit the same check, so there may be more admissions than checks.
   const refused = ({ each }: SplitRuns) =>
     each.map(({ ideal, admitted }) => Math.max(0, ideal - admitted))
-  const costs = allowedLoads.map(({ policy, even, onOtherSide }, index) => {
+  const findings = allowedLoads.map(({ policy, even, onOtherSide }, index): Finding => {
     const above = overloads[index]?.run.each.map(({ overshoot }) => overshoot) ?? []
     const honest = overloads[index]?.run.each.map((run) => run.honest) ?? []
     const lost = honest.map((checks) => checks.refused)
     const text = `${spreadText(above)} requests pass above the limit. The customer within the limit loses ${spreadText(lost)} of ${formatNumber(honest[0]?.requested ?? 0)}. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
-    const refusedWrongly = mean(refused(even)) + mean(refused(onOtherSide))
-    return { policy, aboveLimit: mean(above), refusedWrongly, honestRefused: mean(lost), text }
+    return { subject: policy, text, isOnlyInJson: index > 0 }
   })
-  return [
-    ...costs.map(({ policy, text }) => ({ subject: policy, text })),
-    ...policyAdvice(costs, 'majority'),
-  ]
+  return [...findings, ...(findings.length > 1 ? policyAdvice('majority') : [])]
 }
 
 function factsOf(

@@ -10,81 +10,29 @@ export const COMPARED_POLICIES: readonly OnPartition[] = [
   'fair',
 ]
 
-/** What a policy costs in a split, in requests. */
-export interface PolicyCosts {
-  readonly policy: OnPartition
-  readonly aboveLimit: number
-  readonly refusedWrongly: number
-  /** The wrong refusals of customers within their limit. */
-  readonly honestRefused: number
-}
+const FOR_APIS =
+  'If customers within their limit must not be refused, as in an API, choose fair. At worst, a key then gets its whole limit on each side.'
+const FOR_LOGINS = "If the limit must hold, as for logins or a provider's quota, choose share."
 
-/** Costs are equal if they differ by less than this share of the highest one, or by less than one request. */
-const EQUAL_WITHIN = 0.02
-/** The others exceed the limit for as long as a split lasts, even if the simulated demand does not show it. */
-const HOLDING_POLICIES: readonly OnPartition[] = ['share', 'closed']
-/** The others can refuse a customer within the limit, even if the simulated split is too short to show it. */
-const SPARING_POLICIES: readonly OnPartition[] = ['fair', 'open']
+/** The advice of the manual. It follows from what a rule protects, and not from one simulated demand. */
+export const ADVICE_BY_AIM: readonly Finding[] = [{ text: FOR_APIS }, { text: FOR_LOGINS }]
 
-/** The policy for logins, and that for APIs. `costs` has at least one holding and one sparing policy. */
-export function adviceByAim(costs: readonly PolicyCosts[]): Finding[] {
-  const holding = costs.filter(({ policy }) => HOLDING_POLICIES.includes(policy))
-  const sparing = costs.filter(({ policy }) => SPARING_POLICIES.includes(policy))
-  const strictest = choose(lowest(holding, errors), 'share')
-  const kindest = choose(
-    lowest(sparing, ({ honestRefused }) => honestRefused),
-    'fair',
-  )
+/** The same for a rule with the policy `present`. `place` names the rule, and is absent for an example. */
+export function policyAdvice(present: OnPartition, place?: string): Finding[] {
+  if (present === 'fair') {
+    const text =
+      'Keep fair: it is the policy for APIs, where customers within their limit must not be refused. Only a limit that must hold, as for logins, needs share.'
+    return [{ text }]
+  }
+  if (present === 'share') {
+    const text =
+      "Keep share: it is the policy for limits that must hold, as for logins or a provider's quota. Only an API, where customers within their limit must not be refused, needs fair."
+    return [{ text }]
+  }
+  const text = 'This result is for an example; --rules FILE simulates your own rule.'
   return [
-    { text: `If the limit must hold, as for logins or a provider's quota, choose ${strictest}.` },
-    {
-      text: `If customers within their limit must not be refused, as in an API, choose ${kindest}. At worst, a key then gets its whole limit on each side.`,
-    },
+    ...(place === undefined ? [{ text }] : []),
+    { text: `${FOR_APIS} Put this line into ${place ?? 'your rule'}:`, code: 'on_partition: fair' },
+    { text: `${FOR_LOGINS} Its line is:`, code: 'on_partition: share' },
   ]
-}
-
-/**
- * Says which policy suits which aim, with the line for the rules file. `present` is the policy of the
- * rule, which stays if no other one is better. `place` names the rule, and is absent if the user has given none.
- */
-export function policyAdvice(
-  costs: readonly PolicyCosts[],
-  present: OnPartition,
-  place?: string,
-): Finding[] {
-  if (costs.length < 2) return []
-  const balanced = choose(lowest(costs, errors), present)
-  const change = changeText(present, balanced, place)
-  return [
-    ...adviceByAim(costs),
-    {
-      text: `If both errors are equally bad, choose ${balanced}: with this demand, no other policy makes clearly fewer errors. ${change}`,
-      code: `on_partition: ${balanced}`,
-    },
-  ]
-}
-
-function changeText(present: OnPartition, advised: OnPartition, place?: string): string {
-  if (place === undefined)
-    return 'This result is for an example; --rules FILE simulates your own rule. A rule chooses the policy with this line:'
-  return advised === present
-    ? `This is the present policy of ${place}:`
-    : `To change from ${present}, put this line into ${place}:`
-}
-
-function errors({ aboveLimit, refusedWrongly }: PolicyCosts): number {
-  return aboveLimit + refusedWrongly
-}
-
-function choose(costs: readonly PolicyCosts[], preferred: OnPartition): OnPartition {
-  return (costs.find(({ policy }) => policy === preferred) ?? (costs[0] as PolicyCosts)).policy
-}
-
-function lowest(
-  costs: readonly PolicyCosts[],
-  costOf: (costs: PolicyCosts) => number,
-): PolicyCosts[] {
-  const least = Math.min(...costs.map(costOf))
-  const tolerance = Math.max(1, EQUAL_WITHIN * Math.max(...costs.map(costOf)))
-  return costs.filter((one) => costOf(one) - least < tolerance)
 }

@@ -25,6 +25,7 @@ rules:
   - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
   - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
   - { name: quick, overshoot: 30%, limits: [{ rate: 20/s }] }
+  - { name: advised, overshoot: 25%, on_partition: fair, limits: [{ rate: 100/m }] }
   - { name: small, limits: [{ rate: 3/m }] }
   - { name: hourly, limits: [{ rate: 100/h }] }
   - { name: silent, overshoot: 3/node, headers: none, limits: [{ rate: 100/h }] }
@@ -78,14 +79,45 @@ if (runsAllCases()) {
     expect(healthy).toBe(0)
     const text = report.findings?.map((one) => `${one.subject}: ${one.text}`).join('\n')
     expect(text).toMatch(/^fair: .* loses none of its requests/m)
-    expect(text).toMatch(/logins.* choose share.*\n.*API, choose fair/)
-    expect(report.findings?.at(-1)?.code).toBe('on_partition: fair')
+    expect(text).toMatch(/^majority: With the default policy/)
+    expect(text).toMatch(/API, choose fair.*\n.*logins.* choose share/)
   })
 }
 
+test('a split begins with the verdict on the policy of the rule, and the others are a table', async () => {
+  const report = join(folder, 'verdict')
+  const { terminal } = await sim(
+    `partition --rules RULES --rule advised --split 2,1 --seeds 1 --report ${report}`,
+  )
+  const read = (name: string) => readFileSync(join(report, name), 'utf8')
+  const json: Report = JSON.parse(read('report.json'))
+  // In the order of 0.7.0. The last row has no split, so it admits what the limit allows.
+  const admitted = columnOf(json, 'Requests of the demand during the split', 'admitted')
+  const [fair = 0, allowed = 0] = admitted.slice(-2).map(Number)
+  const percent = json.verdict?.aboveLimitPercent ?? 0
+  expect(percent).toBeGreaterThan(50)
+  expect(Math.abs(percent - 100 * (fair / allowed - 1))).toBeLessThan(2)
+  for (const output of [terminal.printed.join(' ').replace(/\s+/g, ' '), read('index.html')]) {
+    expect(output.match(/gets \S+ above its limit/g)).toEqual([`gets ${percent}% above its limit`])
+    expect(output).toMatch(/With your policy.*Keep fair.*fair \(yours\).*majority/s)
+    expect(output).not.toMatch(/on_partition:|range above/)
+  }
+  expect(read('above-the-limit.svg')).toContain(`fair (yours): ${percent}% above`)
+})
+
+test('a policy of --policy is not called the policy of the rule', async () => {
+  const report = await reportOf(
+    'partition --rules RULES --rule advised --split 1,1 --for 2s --policy closed',
+  )
+  expect(report.verdict?.policy).toBe('closed')
+  expect(report.verdict?.lostAtOneNodePercent).toBeGreaterThan(0)
+  expect(JSON.stringify(report)).not.toMatch(/your policy|yours/)
+})
+
 test.each([
   ['--rule login', '5/h sliding-window. One key sends 15 requests in 5 s'],
-  ['--rule monthly', 'One key sends 60 requests in 5 s'],
+  ['--rule monthly', 'One key sends 60 requests in 5 s, 3 times its limit'],
+  ['--rule advised', 'One key sends 300 requests in 5 s, 3 times its burst'],
   ['--rule plans', '2/s burst 2. One key sends 30 requests'],
   ['--rule plans --tier paid --demand 600/m', '20/s burst 20. One key sends 50 requests'],
   ['--rule api --log LOG', 'from 2026-03-10 13:01:00 UTC: 150 requests of 1 key'],
@@ -160,7 +192,7 @@ test.each([
 })
 
 if (runsAllCases()) {
-  test('a demand below all limits recommends no policy, and marks the chart of the excess', async () => {
+  test('a demand below all limits has no greedy key, and marks the chart of the excess', async () => {
     const report = join(folder, 'report')
     const { terminal } = await sim(
       `partition --split 2,1 --for 3s --demand 0.5x --seeds 1 --report ${report}`,
@@ -168,7 +200,7 @@ if (runsAllCases()) {
     const read = (name: string) => readFileSync(join(report, name), 'utf8')
     for (const output of [terminal.printed.join(' '), read('index.html')]) {
       expect(output).toContain('limit not reached')
-      expect(output).not.toContain('on_partition:')
+      expect(output).not.toContain('greedy')
     }
     expect(read('above-the-limit.svg')).toContain('the demand reaches no limit')
   })
@@ -240,9 +272,9 @@ test.each([
 
 test('without a rules file, the advice for splits names no rule to edit', async () => {
   const report = await reportOf('partition --split 2,1 --for 1s')
-  const advice = report.findings?.find(({ code }) => code?.startsWith('on_partition'))
-  expect(advice?.text).toContain('--rules FILE')
-  expect(advice?.text).not.toContain('example rule')
+  const text = report.findings?.map((finding) => finding.text).join(' ')
+  expect(text).toContain('--rules FILE')
+  expect(text).not.toMatch(/example rule|your policy/)
 })
 
 test('an overshoot lets fewer checks wait, and no key exceeds it', async () => {
