@@ -15,6 +15,7 @@ import {
   pooled,
 } from '../propagation/propagation.ts'
 import { RECOVERY_WAIT_MS_MAX, waitUntilEqual } from '../propagation/recovery.ts'
+import { FANOUT_TEXT, trafficFinding } from '../propagation/traffic-finding.ts'
 import { isLarge } from '../protocol.ts'
 import { curveOf, mean, rangeText, spreadText } from '../statistics.ts'
 import { GridRunner, type StudyOptions, type StudyProgress, type StudyReport } from '../study.ts'
@@ -97,6 +98,7 @@ export function forecastConvergence(
         text: `In the ${formatSeconds(cluster.splitMs)} after the host of the key's owner disappears, ${wrongDecisionsText(withoutOwner)}.`,
       },
       ...(cluster.hasOwnSides ? [recoveryFinding(cluster, recoveriesMs)] : []),
+      trafficFinding(usual.all),
       ...networkWarnings(cluster).map((text) => ({ text })),
       ...intervalAdvice(short, usual, long),
     ],
@@ -105,6 +107,7 @@ export function forecastConvergence(
     tables: [settingsTable(settings)],
     method: [
       `Each measurement runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The times of gossip are those of ${hasLog ? 'the keys of the log, which repeats with new keys' : 'the new keys, without the key of --demand'}. The load lasts for the whole run. The time of an admission ends when the last node that holds its key has the count, or when the count expires.`,
+      ...(isLarge(nodes) ? [] : [FANOUT_TEXT]),
       'A request passes above the limit if one exact limiter behind the cluster would refuse it. The owner of a key decides by its own counts, so slow gossip matters only when another node decides: after a failure, or when the answer of the owner is late.',
       ...(cluster.hasOwnSides
         ? []
@@ -151,7 +154,7 @@ function recoveryFinding(cluster: OwnCluster, timesMs: readonly (number | undefi
 }
 
 function intervalAdvice(short: Setting, usual: Setting, long: Setting): Finding[] {
-  const frames = ({ all }: Setting) => formatNumber(all.messagesPerS, 2)
+  const frames = ({ all }: Setting) => formatNumber(roundTo(all.messagesPerS))
   const average = (setting: Setting) => formatMs(mean(meansMs(setting)))
   if (areSentEarly(usual.all)) {
     return [
@@ -159,9 +162,7 @@ function intervalAdvice(short: Setting, usual: Setting, long: Setting): Finding[
     ]
   }
   return [
-    {
-      text: `With the default gossip interval of ${usual.intervalMs} ms, each node sends ${frames(usual)} frames per second. Keep it unless you have one of the next two aims.`,
-    },
+    { text: 'Keep the default gossip interval unless you have one of the next two aims.' },
     {
       text: `To lose fewer counts when a node fails, gossip more often. Nodes then know after ${average(short)}, and each sends ${frames(short)} frames per second. Give every node:`,
       code: `--gossip-interval-ms ${short.intervalMs}`,
@@ -193,16 +194,18 @@ function knownFigure(settings: readonly Setting[]): Figure {
 function intervalFigure(settings: readonly Setting[]): Figure {
   const curve = (msOf: (run: Propagation) => number) =>
     curveOf(settings.map(({ intervalMs, runs }) => ({ x: intervalMs, values: runs.map(msOf) })))
+  // As in the table. The average of the runs' percentiles is another number.
+  const ofAllRuns = settings.map(({ intervalMs, all }) => ({ x: intervalMs, y: p99Ms(all) }))
   return {
     id: 'by-interval',
     title: 'What the gossip interval changes',
-    caption: `A count that is not sent early waits ${isLarge(settings[0]?.all.nodes ?? 0) ? 'for the turns of its replicas, which can be many rounds away' : 'half an interval on average'}. The interval does not change the time in the network.`,
+    caption: `At its owner, a count that is not sent early waits ${isLarge(settings[0]?.all.nodes ?? 0) ? 'for the turns of its replicas, which can be many rounds away' : 'half an interval on average'}. With an overshoot, its report to the owner waits, too. The interval does not change the time in the network.`,
     spec: lineChart({
       x: { title: 'gossip interval, ms' },
       y: { title: 'time until all holders know, ms' },
       series: [
         { name: 'average', ...curve(meanMs) },
-        { name: '99th percentile', ...curve(p99Ms) },
+        { name: '99th percentile', ...curve(p99Ms), points: ofAllRuns },
       ],
     }),
   }

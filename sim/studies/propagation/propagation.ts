@@ -1,3 +1,4 @@
+import type { Message } from '../../../cluster/message.ts'
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -35,12 +36,31 @@ export interface Deliveries extends GossipSettings {
   readonly holders: number
 }
 
+/** `broadcast`: each copy that a node sends or relays. `counts`: gossip for a single peer. */
+export const FRAME_KINDS = ['broadcast', 'counts', 'heartbeat', 'overshoot', 'other'] as const
+export type FrameKind = (typeof FRAME_KINDS)[number]
+
+const KINDS_BY_TYPE: Partial<Record<Message['type'], FrameKind>> = {
+  gossip: 'counts',
+  heartbeat: 'heartbeat',
+  'overshoot-sync': 'overshoot',
+}
+
+function byKind(numberOf: (kind: FrameKind) => number): Record<FrameKind, number> {
+  const entries = FRAME_KINDS.map((kind) => [kind, numberOf(kind)])
+  return Object.fromEntries(entries) as Record<FrameKind, number>
+}
+
 /** The rates are those of one node. */
 export interface Propagation extends Deliveries {
   /** How often it starts to compare its counts with a peer. */
   readonly comparisonsPerS: number
   /** With relayed frames, but without forwarded checks and their replies. */
   readonly messagesPerS: number
+  /** The parts of `messagesPerS`. */
+  readonly framesPerS: Readonly<Record<FrameKind, number>>
+  /** The broadcasts that it begins. */
+  readonly broadcastsPerS: number
   readonly bytesPerS: number
 }
 
@@ -124,21 +144,31 @@ function sendRepeatedly(
 
 function measureTraffic(world: Simulation, forMs: number): Omit<Propagation, keyof Deliveries> {
   const excluded = { ...sentTraffic(world) }
-  let digests = 0
+  const frames = byKind(() => 0)
+  let [digests, broadcasts] = [0, 0]
   world.addObserver({
-    onSend(_, { message: { type } }, frameBytes) {
-      if (type === 'digest') digests += 1
-      if (type !== 'forward' && type !== 'reply') return
-      excluded.messages += 1
-      excluded.bytes += frameBytes
+    onSend(_, { type, message }, frameBytes) {
+      if (message.type === 'digest') digests += 1
+      if (type === 'broadcast') broadcasts += 1
+      else if (message.type === 'forward' || message.type === 'reply') {
+        excluded.messages += 1
+        excluded.bytes += frameBytes
+      } else frames[KINDS_BY_TYPE[message.type] ?? 'other'] += 1
     },
   })
   world.runFor(forMs)
   const { messages, bytes } = sentTraffic(world)
+  // The network copies a broadcast, so only its counters have the copies.
+  frames.broadcast = FRAME_KINDS.reduce(
+    (rest, kind) => rest - frames[kind],
+    messages - excluded.messages,
+  )
   const perNodeAndS = 1_000 / forMs / world.nodeIds.length
   return {
     comparisonsPerS: digests * perNodeAndS,
     messagesPerS: (messages - excluded.messages) * perNodeAndS,
+    framesPerS: byKind((kind) => frames[kind] * perNodeAndS),
+    broadcastsPerS: broadcasts * perNodeAndS,
     bytesPerS: (bytes - excluded.bytes) * perNodeAndS,
   }
 }
@@ -170,6 +200,8 @@ export function pooled(runs: readonly Propagation[]): Propagation {
     deliveries: runs.flatMap(({ deliveries }) => deliveries),
     comparisonsPerS: mean(runs.map(({ comparisonsPerS }) => comparisonsPerS)),
     messagesPerS: mean(runs.map(({ messagesPerS }) => messagesPerS)),
+    framesPerS: byKind((kind) => mean(runs.map(({ framesPerS }) => framesPerS[kind]))),
+    broadcastsPerS: mean(runs.map(({ broadcastsPerS }) => broadcastsPerS)),
     bytesPerS: mean(runs.map(({ bytesPerS }) => bytesPerS)),
   }
 }

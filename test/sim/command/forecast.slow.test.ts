@@ -115,6 +115,22 @@ test('a policy of --policy is not called the policy of the rule', async () => {
 })
 
 test.each([
+  [5, /gossip: .* 10 rounds .* 3\.2 peers/, 8],
+  [12, /counts for the nodes that hold/, 6],
+])('the frames of %d nodes are named, and add up', async (nodes, gossip, heartbeats) => {
+  const report = await reportOf(
+    `convergence --rules RULES --rule advised --nodes ${nodes} --for 1s`,
+  )
+  const text = report.findings?.find(({ subject }) => subject === 'traffic')?.text ?? ''
+  const parts = [...text.matchAll(/(\d+) (?:are|is) /g)].map(([, part]) => Number(part))
+  const total = columnOf(report, 'Time until all holders know', 'frames per second')[1]
+  expect(text).toContain(`sends ${total} frames per second`)
+  expect(parts.reduce((sum, part) => sum + part)).toBe(total)
+  expect(text).toMatch(gossip)
+  expect(text).toContain(`${heartbeats} are heartbeats`)
+})
+
+test.each([
   ['--rule login', '5/h sliding-window. One key sends 15 requests in 5 s'],
   ['--rule monthly', 'One key sends 60 requests in 5 s, 3 times its limit'],
   ['--rule advised', 'One key sends 300 requests in 5 s, 3 times its burst'],
