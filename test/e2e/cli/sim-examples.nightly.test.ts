@@ -25,7 +25,7 @@ test('the rule of the README has no warning, and both of its simulations write c
 
 test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
   const page = 'docs/tasks/simulations.md'
-  writeFileSync(join(folder, 'rules.yaml'), examplesOf(page, 'yaml').join(''))
+  writeFileSync(join(folder, 'api.yaml'), examplesOf(page, 'yaml').join(''))
   const request = '203.0.113.7 - - [10/Mar/2026:13:00:00 +0000] "GET / HTTP/1.1" 200 1\n'
   writeFileSync(join(folder, 'access.log'), request.repeat(50))
   const [partition = '', logged, convergence, deployment, overshoot] = examplesOf(page, 'sh').map(
@@ -34,13 +34,12 @@ test('the examples of docs/tasks/simulations.md work, and print what the page sh
     },
   )
   const inOneLine = (text: string) => text.replace(/\s+/g, ' ').trim()
-  const printed = [partition, overshoot]
+  const printed = [partition, convergence, overshoot]
   for (const [index, output] of examplesOf(page, 'text').entries()) {
     for (const shown of output.split('…'))
       expect(inOneLine(printed[index] ?? '')).toContain(inOneLine(shown))
   }
   expect(logged).toContain('50 requests of 1 key')
-  expect(inOneLine(convergence ?? '')).toContain('serves its 23 peers in turn')
   expect(convergence).toContain('--gossip-interval-ms')
   expect(inOneLine(deployment ?? '')).toContain('may use 100m, and 6 are replaced at a time')
   expect(existsSync(join(folder, 'report/index.html'))).toBe(true)
