@@ -305,7 +305,7 @@ function figuresOf(
       id: 'within-the-limit',
       title: 'What a key within its limit gets at one node',
       caption:
-        'The key keeps to one node of the smallest side. The dashed line is all its requests, and a policy that refuses nothing hides it.',
+        'The key keeps to one node of the smallest side. The dashed line is all its requests, and a policy that refuses nothing lies on it.',
       spec: admissions(
         'oneSidedProbe',
         'the key sends',
