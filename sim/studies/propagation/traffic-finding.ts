@@ -19,18 +19,18 @@ export function trafficFinding(run: Propagation): Finding {
     overshoot: 'reports to owners within the overshoot, and their acknowledgements',
     other: 'other traffic, such as comparisons of counts',
   }
-  // The running sum is rounded, so that the parts add up to the rounded total.
-  let sum = 0
+  // Only the parts with the largest fractions are rounded up, so that all add up to the total.
+  const total = Math.round(run.messagesPerS)
+  const missing = FRAME_KINDS.reduce((rest, kind) => rest - Math.floor(framesPerS[kind]), total)
+  const byFraction = FRAME_KINDS.toSorted((a, b) => (framesPerS[b] % 1) - (framesPerS[a] % 1))
   const parts = FRAME_KINDS.flatMap((kind) => {
-    const before = Math.round(sum)
-    sum += framesPerS[kind]
-    const count = Math.round(sum) - before
+    const count = Math.floor(framesPerS[kind]) + Number(byFraction.indexOf(kind) < missing)
     return count === 0
       ? []
       : [`${formatNumber(count)} ${count === 1 ? 'is' : 'are'} ${texts[kind]}.`]
   })
   return {
     subject: 'traffic',
-    text: `With the default interval of ${gossipIntervalMs} ms, each node sends ${formatNumber(Math.round(sum))} frames per second, not counting forwarded checks. ${parts.join(' ')}`,
+    text: `With the default interval of ${gossipIntervalMs} ms, each node sends ${formatNumber(total)} frames per second, not counting forwarded checks. ${parts.join(' ')}`,
   }
 }
