@@ -5,9 +5,11 @@ import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import { findScenario } from '../../../sim/scenarios/all.ts'
 import { B, R } from '../../../sim/scenarios/scenario.ts'
 
-// The examples of docs/reference/guarantees.md are the bounds that scenarios test and nodes state.
+// The examples of the guarantees, and of the page on regions, are the bounds that scenarios test and nodes state.
 
-const page = readFileSync(new URL('../../../docs/reference/guarantees.md', import.meta.url), 'utf8')
+const page = ['reference/guarantees.md', 'operation/regions.md']
+  .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), 'utf8'))
+  .join('\n')
 
 /** The numbers in the last column of the only row that contains `text`. */
 function examplesOf(text: string): number[] {
@@ -45,8 +47,8 @@ test('the examples of overshootBound are what a node of three states', () => {
   const rate = { tokensPerMs: R / 1_000, burst: B }
   const twoOfThree = { reached: 2, members: 3, partitionedForMs: 0 }
   const ofSplit = overshootBound('majority', twoOfThree, rate, GOSSIP_INTERVAL_MS)
-  expect(examplesOf('that a member is unreachable')).toEqual([ofSplit])
-  expect(examplesOf('one burst more')).toEqual([ofSplit + B])
+  expect(examplesOf('that a member is unreachable')).toEqual([ofSplit, ofSplit + B])
+  expect(examplesOf('a fallback has decided')).toEqual([B, boundOf('local-split-2-1')])
   expect(examplesOf('regions are cut off')).toEqual([allotmentsOvershoot(rate)])
 
   const withoutSeed = { reached: 1, members: 2, partitionedForMs: 10_000 }
