@@ -184,9 +184,22 @@ export class RequestRouter {
       const { verdict } = decision
       if (verdict === 'unknown_rule' && !check.inRegion)
         this.#decideAsFallback(check, verdict, nowMs)
+      else if (verdict === 'moved') this.#onMoved(check, from, nowMs)
       else if (isUndecided(verdict)) this.reroute(withTriedNode(check, from), nowMs)
       else this.#complete(check, decision, from, nowMs)
     }
+  }
+
+  /**
+   * When several nodes leave together, this node can know the new owner of a key before the owner does.
+   * It is asked once more, because the next node would decide the key beside it.
+   */
+  #onMoved(check: InFlightCheck, from: NodeId, nowMs: number): void {
+    const tried = withTriedNode(check, from)
+    const isOwner = !check.inRegion && from === this.#membership.placement.owner(check.hashHi)
+    if (isOwner && !check.triedNodes.includes(from) && mayRetry(tried, nowMs))
+      this.dispatch(tried, from, nowMs)
+    else this.reroute(tried, nowMs)
   }
 
   onLinkUp(peer: NodeId): void {
