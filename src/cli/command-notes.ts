@@ -130,7 +130,8 @@ three times the peak.
 in the list tiers. With --log, requests and denied count all rules together.`,
   events: `
 Some types of events in --json:
-  failed              in a split, the table says that the node is unreachable
+  failed              in a split, the table says that the node is unreachable;
+                      seenBy is the node that has seen it first
   removed             a failed member has left the DNS name of the seeds
   copies_lost         the check "copies" of weir doctor warns
   copies_lost_ended   the warning has ended, but the counts may still be lost

@@ -91,7 +91,10 @@ export class ClusterTimeline {
     const missing = await this.#copy()
     const events = eventsSince([...timeline.copies, ...changes(count)], nowMs() - forMs)
     const latest = events.toSorted(byTime).slice(-count)
-    return { events: latest.map(({ time, type, text }) => ({ time, type, text })), missing }
+    const described = latest.map(({ time, type, text, seenBy }) => {
+      return { time, type, text, ...(seenBy !== undefined && { seenBy }) }
+    })
+    return { events: described, missing }
   }
 
   /**
@@ -142,7 +145,8 @@ export class ClusterTimeline {
     const { membership, timeline, nowMs } = this.#dependencies
     const sinceMs = Math.max(0, fromMs, nodes.includes(membership.self.id) ? recentMs : 0)
     // Earlier events of this node are among its copies.
-    const own = eventsSince(timeline.events, Math.max(sinceMs, this.#copied.recentMs)).map(copyOf)
+    const recent = eventsSince(timeline.events, Math.max(sinceMs, this.#copied.recentMs))
+    const own = recent.map((event) => copyOf(event, membership.self.name))
     const events = mergeCopies([...eventsSince(timeline.copies, sinceMs), ...own], nowMs())
     const count = fittingCount(events)
     const next = events[count]

@@ -67,6 +67,25 @@ test('what several nodes have seen is listed once, in the order of time', async 
   expect(await one.texts()).toEqual(['n3 is running'])
 })
 
+test('after a split, each failure names the node that has seen it first, also on a later node', async () => {
+  const [n1, n2, n3] = [start('n1'), start('n2'), start('n3')]
+  n3.timeline.add({ type: 'failed', id: 'n1', name: 'n1' }, 1_000)
+  n2.timeline.add({ type: 'failed', ...N3 }, 1_001)
+  n1.timeline.add({ type: 'failed', ...N3 }, 1_002)
+  // A node records its own crash at its next start.
+  n2.timeline.add({ type: 'failed', id: 'n2', name: 'n2' }, 2_000)
+  n2.timeline.add({ type: 'running', ...N3 }, 3_000)
+  await n1.wait(MINUTE_MS)
+  for (const name of ['n2', 'n3']) network.members.delete(name)
+  const { events } = await start('n5').cluster.list(10)
+  expect(events.map(({ text, seenBy }) => [text, seenBy])).toEqual([
+    ['n1 has failed', 'n3'],
+    ['n3 has failed', 'n2'],
+    ['n2 has failed', undefined],
+    ['n3 is running', undefined],
+  ])
+})
+
 test('what only one node has seen outlasts it, and all that have copied it', async () => {
   const [first, second] = [start('n1'), start('n2')]
   await second.wait(HOUR_MS)
@@ -162,6 +181,7 @@ test('events of later releases are kept, without their unknown fields', async ()
 test.each([
   ['no event', null],
   ['an event without a time', { ...LATER, time: 'soon' }],
+  ['an event whose observer is no text', { ...LATER, seenBy: 5 }],
   ['an event that is too long', { ...LATER, text: 'x'.repeat(9_999) }],
 ])('a node that reports %s counts as not having answered', async (_, wrong) => {
   network.joinReporting('n2', 'timeline', { events: [LATER, wrong] })

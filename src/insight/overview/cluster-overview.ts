@@ -3,7 +3,14 @@ import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
-import { isCount, isText, listOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
+import {
+  isCount,
+  isText,
+  listOf,
+  optional,
+  orNull,
+  withFields,
+} from '../../runtime/cluster/node-reports.ts'
 import type { MemberStatus } from '../../runtime/node-api.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
@@ -51,16 +58,19 @@ const hasColumns = withFields<AnswersPerSecond>({
   degraded: listOf(isCount),
   partitioned: listOf(isCount),
   overshootBound: listOf(isCount),
+  overshootRule: optional(listOf(isText)),
   bounded: listOf(isCount),
   atOnce: listOf(isCount),
 })
 
-/** Each column has one number for each second, so all have the same length. */
+/** Each column has one value for each second, so all have the same length. */
 function isAnswersPerSecond(value: unknown): boolean {
   if (!hasColumns(value) || value.answers.length >= RECENT_SECONDS_MAX) return false
   const { answers, refused, degraded, partitioned, overshootBound, bounded, atOnce } = value
   const others = [refused, degraded, partitioned, overshootBound, bounded, atOnce]
-  return others.every((column) => column.length === answers.length)
+  return [...others, value.overshootRule ?? answers].every(
+    (column) => column.length === answers.length,
+  )
 }
 
 /** The question is the number of recent seconds that a report contains. */
@@ -135,7 +145,7 @@ export class ClusterOverview {
 /** What the live page shows of a report: only the fields that this release knows. */
 function shownReport({ lagMs, partition, admin, recent }: OverviewReport): OverviewReport {
   const { lastSecond, answers, refused, degraded, partitioned } = recent
-  const { overshootBound, bounded, atOnce } = recent
+  const { overshootBound, overshootRule, bounded, atOnce } = recent
   return {
     lagMs,
     partition: { reached: partition.reached, members: partition.members },
@@ -147,6 +157,7 @@ function shownReport({ lagMs, partition, admin, recent }: OverviewReport): Overv
       degraded,
       partitioned,
       overshootBound,
+      ...(overshootRule && { overshootRule }),
       bounded,
       atOnce,
     },

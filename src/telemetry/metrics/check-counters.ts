@@ -219,7 +219,9 @@ export class CheckCounters {
     if (!allowed) present.refused++
     if (consistency === 'bounded' && !(each?.some(hasWaited) ?? hasWaited(answer))) present.atOnce++
     if (consistency !== 'exact') present[consistency]++
-    present.overshootBound = Math.max(present.overshootBound, overshootBound)
+    if (overshootBound <= present.overshootBound) return
+    present.overshootBound = overshootBound
+    present.overshootRule = ruleOfBound(answer)
   }
 
   /**
@@ -266,4 +268,9 @@ function countAnswer(
   if (reason === 'shadow') counters.shadowed++
   else if (allowed) counters.allowed++
   else if (Object.hasOwn(counters.denied, reason)) counters.denied[reason as DenialReason]++
+}
+
+/** A check of several rules has the name of the strictest rule, and the bound of the least exact. */
+function ruleOfBound({ rule, overshootBound, each }: RuleAnswer): string {
+  return each?.find((one) => one.overshootBound === overshootBound)?.rule ?? rule
 }

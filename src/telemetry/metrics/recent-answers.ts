@@ -16,6 +16,8 @@ export interface AnswersPerSecond {
   readonly partitioned: readonly number[]
   /** The largest bound of the overshoot, in tokens. */
   readonly overshootBound: readonly number[]
+  /** The rule of that bound, or empty. Nodes of release 0.7.0 do not send it. */
+  readonly overshootRule?: readonly string[]
   /** Answers within the `overshoot` of their rule. */
   readonly bounded: readonly number[]
   /** Bounded answers that have waited for no other node. */
@@ -24,7 +26,9 @@ export interface AnswersPerSecond {
 
 /** The figures of one second, plus the requests that were refused because of overload. */
 interface AnswersOfSecond
-  extends Record<Exclude<keyof AnswersPerSecond, 'lastSecond'> | 'overloaded', number> {
+  extends Record<Exclude<keyof AnswersPerSecond, 'lastSecond' | 'overshootRule'>, number> {
+  overshootRule: string
+  overloaded: number
   /** The last peer whose forwarded client address was ignored. */
   untrustedProxy?: string
 }
@@ -36,6 +40,7 @@ function noAnswers(): AnswersOfSecond {
     degraded: 0,
     partitioned: 0,
     overshootBound: 0,
+    overshootRule: '',
     bounded: 0,
     atOnce: 0,
     overloaded: 0,
@@ -85,6 +90,7 @@ export class RecentAnswers {
       degraded: past.map(({ degraded }) => degraded),
       partitioned: past.map(({ partitioned }) => partitioned),
       overshootBound: past.map(({ overshootBound }) => overshootBound),
+      overshootRule: past.map(({ overshootRule }) => overshootRule),
       bounded: past.map(({ bounded }) => bounded),
       atOnce: past.map(({ atOnce }) => atOnce),
     }

@@ -8,6 +8,8 @@ export interface DescribedEvent {
   /** What has happened, as a word for programs. */
   readonly type: string
   readonly text: string
+  /** Of a failure: the node that has seen it first. Nodes of release 0.7.0 do not pass it on. */
+  readonly seenBy?: string
 }
 
 /** An event as nodes send it. They also pass on types that only later releases know. */
@@ -27,10 +29,12 @@ const TEXT_LENGTH_MAX = 2_000
 /** Bytes of a message to another node that are reserved for everything except the events. */
 const FRAME_BYTES = 100
 
-export function copyOf(event: TimelineEvent): CopiedEvent {
-  const { time, type } = event
+/** `self`: the name of the node that has recorded the event. */
+export function copyOf(event: TimelineEvent, self: string): CopiedEvent {
+  const { time, type, name } = event
   const text = describe(event).slice(0, TEXT_LENGTH_MAX)
-  return { time, type, text, subject: subjectOf(event).slice(0, TEXT_LENGTH_MAX) }
+  const subject = subjectOf(event).slice(0, TEXT_LENGTH_MAX)
+  return { time, type, text, subject, ...(type === 'failed' && name !== self && { seenBy: self }) }
 }
 
 /** The valid events in a file. Later releases may write something else. */
@@ -40,14 +44,15 @@ export function parseCopies(list: unknown): readonly CopiedEvent[] {
 }
 
 export function isCopiedEvent(value: unknown): value is CopiedEvent {
-  const { time, type, text, subject } = Object(value) as CopiedEvent
+  const { time, type, text, subject, seenBy = '' } = Object(value) as CopiedEvent
   const isText = (one: unknown) => typeof one === 'string' && one.length <= TEXT_LENGTH_MAX
-  return [time, type, text, subject].every(isText) && Number.isFinite(Date.parse(time))
+  return [time, type, text, subject, seenBy].every(isText) && Number.isFinite(Date.parse(time))
 }
 
 /** Fields of later releases have no limit on their size, so a node does not keep them. */
-export function withoutUnknownFields({ time, type, text, subject }: CopiedEvent): CopiedEvent {
-  return { time, type, text, subject }
+export function withoutUnknownFields(event: CopiedEvent): CopiedEvent {
+  const { time, type, text, subject, seenBy } = event
+  return { time, type, text, subject, ...(seenBy !== undefined && { seenBy }) }
 }
 
 /**

@@ -7,10 +7,11 @@ import { RecordedTerminal } from '../recorded-terminal.ts'
 const EVENTS = [
   ['failed', 'n1 has failed'],
   ['split', 'split'],
-  ['failed', 'n2 has failed'],
+  ['failed', 'n2 has failed', 'n3'],
+  ['failed', 'n4 has failed'],
   ['split_ended', 'healed'],
-  ['failed', 'n3 has failed'],
-].map(([type, text], at) => ({ time: new Date(at).toISOString(), type, text }))
+  ['failed', 'n3 has failed', 'n1'],
+].map(([type, text, seenBy], at) => ({ time: new Date(at).toISOString(), type, text, seenBy }))
 
 async function printedEvents(...flags: string[]): Promise<readonly string[]> {
   const server = createServer((_, response) => {
@@ -29,9 +30,10 @@ test('a node that falls silent during a split is unreachable, and at other times
   expect(rows.map((row) => row.replace(/^\S+ +/, ''))).toEqual([
     'n1 has failed',
     'split',
-    'n2 is unreachable',
+    'n2 is unreachable, as n3 sees it',
+    'n4 is unreachable',
     'healed',
-    'n3 has failed',
+    'n3 has failed, as n1 sees it',
   ])
 })
 

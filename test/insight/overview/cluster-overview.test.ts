@@ -32,12 +32,19 @@ test('a report is read, and properties of later releases are left out', async ()
   expect(await shown({ ...REPORT, news: 1 })).toEqual(REPORT)
 })
 
+test('a report without the rules of its bounds is read', async () => {
+  const { overshootRule, ...recent } = REPORT.recent
+  expect(await shown({ ...REPORT, recent })).toEqual({ ...REPORT, recent })
+})
+
 test.each([
   ['nothing', null],
   ['no counts', { ...REPORT, recent: undefined }],
   ['text in place of a number', { ...REPORT, lagMs: '1' }],
   ['a negative number', { ...REPORT, recent: { ...REPORT.recent, answers: [-1, 0] } }],
   ['columns of different lengths', { ...REPORT, recent: { ...REPORT.recent, answers: [1] } }],
+  ['a rule that is no text', { ...REPORT, recent: { ...REPORT.recent, overshootRule: [1, 2] } }],
+  ['too few rules', { ...REPORT, recent: { ...REPORT.recent, overshootRule: ['api'] } }],
   ['an address that is no text', { ...REPORT, admin: 5 }],
   ['no partition', { ...REPORT, partition: 1 }],
 ])('a report with %s is not shown', async (_, report) => {

@@ -19,9 +19,9 @@ test('answers are counted by second, and the present second is not shown yet', (
   const { recent, count } = counting()
   recent.tick(10_000)
   count(EXACT)
-  count(FALLBACK)
+  count({ ...FALLBACK, rule: 'quota' })
   recent.tick(10_990)
-  count(SPLIT)
+  count({ ...SPLIT, rule: 'api' })
   recent.tick(11_000)
   count(EXACT)
   expect(recent.last(2)).toEqual({
@@ -31,9 +31,18 @@ test('answers are counted by second, and the present second is not shown yet', (
     degraded: [0, 1],
     partitioned: [0, 1],
     overshootBound: [0, 7],
+    overshootRule: ['', 'quota'],
     bounded: [0, 0],
     atOnce: [0, 0],
   })
+})
+
+test('the bound of a check of several rules has the name of the rule that states it', () => {
+  const { recent, count } = counting()
+  const each = [uncountedAnswer('n1', 'api', 'no_rule'), uncountedAnswer('n1', 'quota', 'no_rule')]
+  Object.assign(each[1] ?? {}, SPLIT)
+  count({ ...SPLIT, rule: 'api', each })
+  expect(recent.present).toMatchObject({ overshootBound: 3, overshootRule: 'quota' })
 })
 
 test('seconds without a tick are empty', () => {

@@ -129,7 +129,7 @@ group('the file of a timeline', () => {
   test('keeps what other nodes have seen', async () => {
     const path = join(await folder(), 'timeline.json')
     const first = await start(path)
-    const copy = copyOf({ time: new Date(0).toISOString(), type: 'overload', name: 'n2' })
+    const copy = copyOf({ time: new Date(0).toISOString(), type: 'failed', name: 'n2' }, 'n3')
     first.timeline.addCopies([copy], 0)
     await first.file.save()
     expect((await start(path)).timeline.copies).toEqual([copy])

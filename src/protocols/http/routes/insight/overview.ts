@@ -30,6 +30,9 @@ const Recent = Type.Object({
   degraded: perSecond('those that a fallback decided, because the owner could not be reached'),
   partitioned: perSecond('those decided while members that may be alive could not be reached'),
   overshootBound: perSecond('the largest bound of the overshoot, in tokens'),
+  overshootRule: Type.Optional(
+    Type.Array(Type.String(), { description: 'the rule of that bound; empty if the bound is 0' }),
+  ),
   bounded: Type.Optional(perSecond('the answers within the overshoot of their rule')),
   atOnce: Type.Optional(perSecond('the bounded answers that have waited for no other node')),
 })

@@ -27,6 +27,9 @@ const TimelineBody = Type.Unsafe<EventList>(
         time: Type.String({ description: 'in UTC' }),
         type: Type.String({ description: 'such as failed, running, limits, refused' }),
         text: Type.String({ description: 'what has happened' }),
+        seenBy: Type.Optional(
+          Type.String({ description: 'of a failure: the node that has seen it first' }),
+        ),
       }),
       { description: 'the earliest comes first' },
     ),
