@@ -15,6 +15,8 @@ export interface TrafficSample {
   readonly atOnce: number
   /** The largest of the nodes. */
   readonly overshootBound: number
+  /** The rule of that bound. Empty if it is not known. */
+  readonly overshootRule: string
 }
 
 const NOTHING: TrafficSample = {
@@ -25,6 +27,7 @@ const NOTHING: TrafficSample = {
   bounded: 0,
   atOnce: 0,
   overshootBound: 0,
+  overshootRule: '',
 }
 
 /**
@@ -90,6 +93,7 @@ export class TrafficHistory {
         bounded: recent.bounded[index] ?? 0,
         atOnce: recent.atOnce[index] ?? 0,
         overshootBound: overshootBound[index] ?? 0,
+        overshootRule: recent.overshootRule?.[index] ?? '',
       })
     }
   }
@@ -97,6 +101,7 @@ export class TrafficHistory {
 
 /** Adds two samples: of two nodes, or of two seconds. */
 export function sum(one: TrafficSample, other: TrafficSample): TrafficSample {
+  const { overshootBound, overshootRule } = one.overshootBound > other.overshootBound ? one : other
   return {
     answers: one.answers + other.answers,
     refused: one.refused + other.refused,
@@ -104,6 +109,7 @@ export function sum(one: TrafficSample, other: TrafficSample): TrafficSample {
     partitioned: one.partitioned + other.partitioned,
     bounded: one.bounded + other.bounded,
     atOnce: one.atOnce + other.atOnce,
-    overshootBound: Math.max(one.overshootBound, other.overshootBound),
+    overshootBound,
+    overshootRule,
   }
 }

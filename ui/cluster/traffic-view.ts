@@ -1,5 +1,5 @@
 import { byId, setText, svgElement } from '../dom/element.ts'
-import { percent, wholeNumber } from '../dom/numbers.ts'
+import { percent, whereText, wholeNumber } from '../dom/numbers.ts'
 import { CHART_SECONDS, sum, type TrafficHistory, type TrafficSample } from './traffic-history.ts'
 
 /** The height of the chart in its own units. Its width has one unit for each second. */
@@ -23,7 +23,9 @@ export class TrafficView {
     this.#failures.push(timeMs)
   }
 
-  update(): void {
+  /** `missing`: the nodes whose present checks are not known. */
+  update(missing: readonly string[]): void {
+    setText(byId('traffic-heading'), `Checks of all keys, ${whereText(missing)}`)
     const samples = this.#history.last(CHART_SECONDS)
     const scale = niceMaximum(Math.max(...samples.map(({ answers }) => answers)))
     byId('traffic-answers').setAttribute(
@@ -76,12 +78,13 @@ function niceMaximum(value: number): number {
 }
 
 function showAccuracy(sample: TrafficSample): void {
-  const { hasFault, shareLabel, share, inexactAnswers, overshootBound } = accuracyOf(sample)
-  setText(byId('answer-share-label'), shareLabel)
-  setText(byId('answer-share'), share)
-  setText(byId('inexact-answers'), inexactAnswers)
-  setText(byId('overshoot-bound'), overshootBound)
-  byId('accuracy').classList.toggle('inexact', hasFault)
+  const accuracy = accuracyOf(sample)
+  setText(byId('answer-share-label'), accuracy.shareLabel)
+  setText(byId('answer-share'), accuracy.share)
+  setText(byId('inexact-answers'), accuracy.inexactAnswers)
+  setText(byId('overshoot-label'), accuracy.overshootLabel)
+  setText(byId('overshoot-bound'), accuracy.overshootBound)
+  byId('accuracy').classList.toggle('inexact', accuracy.hasFault)
 }
 
 /** How exact the answers of some time were, as texts. */
@@ -91,19 +94,22 @@ interface Accuracy {
   readonly share: string
   /** Only these can admit more than their rule permits. */
   readonly inexactAnswers: string
+  readonly overshootLabel: string
   readonly overshootBound: string
 }
 
 /** A rule with `overshoot` gives up exactness to answer at once, so the share says how often it does. */
 export function accuracyOf(sample: TrafficSample): Accuracy {
-  const { answers, degraded, partitioned, bounded, atOnce, overshootBound } = sample
+  const { answers, degraded, partitioned, bounded, atOnce, overshootBound, overshootRule } = sample
+  const rule = overshootRule === '' ? 'any rule' : `the rule ${overshootRule}`
   const inexact = degraded + partitioned
   const exactShare = answers === 0 ? '–' : percent((answers - inexact) / answers)
   return {
     hasFault: inexact > 0,
-    shareLabel: bounded > 0 ? 'answered at once, with overshoot' : 'exact answers',
+    shareLabel: bounded > 0 ? 'answered at once, in rules with overshoot' : 'exact answers',
     share: bounded > 0 ? percent(atOnce / bounded) : exactShare,
     inexactAnswers: wholeNumber(inexact),
+    overshootLabel: `worst-case overshoot of ${rule}, not measured`,
     overshootBound: wholeNumber(Math.ceil(overshootBound)),
   }
 }

@@ -59,11 +59,12 @@ export function showLimitChart(
   const allowed = wholeNumber(recentMean(seconds, allowedOf))
   const refused = wholeNumber(recentMean(seconds, (it) => it.refused))
   const unanswered = seconds.reduce((sum, it) => sum + it.unanswered, 0)
-  setText(byId('demo-subject'), `Checks per second of the key "${key}", rule ${rule}`)
+  setText(byId('demo-subject'), `Checks per second of the greedy key "${key}", rule ${rule}`)
   setText(byId('demo-limit'), limitText)
   setText(byId('demo-allowed'), allowed)
   setText(byId('demo-refused'), refused)
-  setText(byId('demo-unanswered'), unanswered === 0 ? '' : `${wholeNumber(unanswered)} unanswered`)
+  const lost = `${wholeNumber(unanswered)} unanswered in this minute`
+  setText(byId('demo-unanswered'), unanswered === 0 ? '' : lost)
   const label = `Chart of the last minute. Per second, the limit is ${limitText}, ${allowed} checks are allowed and ${refused} refused.`
   byId('demo-chart').setAttribute('aria-label', label)
 }

@@ -42,5 +42,10 @@ export function listed(names: readonly string[]): string {
 
 /** The names of a few nodes, or the number of many. */
 export function nodesText(names: readonly string[]): string {
-  return names.length > 3 ? plural(names.length, 'node') : listed(names)
+  return names.length > 3 ? plural(names.length, 'node') : listed(names.toSorted())
+}
+
+/** Which nodes a sum covers. */
+export function whereText(missing: readonly string[]): string {
+  return missing.length === 0 ? 'on all nodes' : `without ${nodesText(missing)}`
 }

@@ -6,18 +6,16 @@ import {
 import { NO_VERDICT_CAUSES, type NoVerdict } from '../../src/insight/keys/no-verdict.ts'
 import type { RefusalsOfKey } from '../../src/insight/keys/refusals/key-refusals.ts'
 import type { KeyInspection, LimitInspection } from '../../src/runtime/node-api.ts'
-import { tokensByNode } from '../../src/runtime/status/tokens-by-node.ts'
 import { type ApiClient, ApiError, errorText } from '../api/api-client.ts'
-import type { NodeColours } from '../cluster/node-colours.ts'
 import { byId, type Child, element, isolated, setText } from '../dom/element.ts'
-import { dateAndTime, listed, percent, plural } from '../dom/numbers.ts'
+import { dateAndTime, listed, percent, plural, whereText, wholeNumber } from '../dom/numbers.ts'
 import { KeyInput } from './key-input.ts'
 import type { UsageView } from './usage-view.ts'
 
 interface InspectedKey extends KeyInspection {
   readonly refusals: RefusalsOfKey
   /** Of `limits`, and then of those in the region. */
-  readonly usage?: readonly { readonly used: number }[]
+  readonly usage?: readonly { readonly used: number; readonly granted?: number }[]
   readonly tiers?: readonly { readonly tier: string; readonly assumed?: true }[]
   readonly possibleTiers?: readonly string[]
   readonly noVerdict?: NoVerdict
@@ -35,10 +33,9 @@ export interface SelectedKey {
 
 type ListedKey = Partial<SelectedKey> & { readonly count: number }
 
-/** Explains one key: who decides it, and how many tokens each node has counted. */
+/** Explains one key: who decides it, and how many tokens it has in use. */
 export class KeyView {
   readonly #api: ApiClient
-  readonly #colours: NodeColours
   readonly #usage: UsageView
   readonly #rule = byId<HTMLSelectElement>('key-rule')
   readonly #key = new KeyInput(byId<HTMLInputElement>('key-key'))
@@ -46,10 +43,10 @@ export class KeyView {
   #selected: SelectedKey | undefined
   #shown: InspectedKey | undefined
   #listed: readonly ListedKey[] = []
+  #missing: readonly string[] = []
 
-  constructor(api: ApiClient, colours: NodeColours, usage: UsageView) {
+  constructor(api: ApiClient, usage: UsageView) {
     this.#api = api
-    this.#colours = colours
     this.#usage = usage
     this.#tier.addEventListener('change', () => void this.refresh())
     byId('key-form').addEventListener('submit', (event) => {
@@ -68,8 +65,12 @@ export class KeyView {
     if (this.#selected === undefined && isUntouched) this.select(suggested)
   }
 
-  /** The refusals in the list of top keys. A key that is listed there shows the same figure here. */
-  setListedRefusals(listed: readonly ListedKey[]): void {
+  /**
+   * The refusals in the list of top keys, and the nodes that they lack. A key that is listed there
+   * shows the same figure here.
+   */
+  setListedRefusals(listed: readonly ListedKey[], missing: readonly string[]): void {
+    this.#missing = missing
     this.#listed = listed
     if (this.#shown !== undefined) this.#showRefusals(this.#shown)
   }
@@ -119,13 +120,13 @@ export class KeyView {
     setText(byId('key-source'), ...sourceParts(inspection))
     const uses = noVerdict
       ? noVerdict.use.map((line) => element('li', {}, line))
-      : allLimits(inspection).map((limit) => this.#limit(limit))
+      : allLimits(inspection).map(limitItem)
     byId('key-limits').replaceChildren(...uses)
   }
 
   #showRefusals({ rule, key, refusals, shadow }: InspectedKey): void {
     const { count } = this.#listed.find((one) => one.rule === rule && one.key === key) ?? refusals
-    setText(byId('key-refusals'), refusalsText({ ...refusals, count }, shadow))
+    setText(byId('key-refusals'), refusalsText({ ...refusals, count }, this.#missing, shadow))
   }
 
   #showTiers(tiers: readonly string[]): void {
@@ -137,37 +138,24 @@ export class KeyView {
       ...values.map((value) => element('option', { value }, value || 'not named')),
     )
   }
+}
 
-  #limit({ limit, level, counts }: LimitInspection): Element {
-    const capacity = capacityOf(limit)
-    const nodes = tokensByNode(counts)
-    const total = nodes.reduce((tokens, [, own]) => tokens + own, 0)
-    // The counts also contain tokens that have become free again, so they are only proportions.
-    const used = total === 0 ? 0 : Math.min(1, level / capacity) / total
-    const parts = nodes.map(([node, tokens]) => {
-      const part = element('span', { class: `part ${this.#colours.classOf(node)}` })
-      part.style.width = `${100 * used * tokens}%`
-      return part
-    })
-    const legend = nodes.map(([node, tokens]) => {
-      const swatch = element('span', { class: `swatch ${this.#colours.classOf(node)}` })
-      return element('li', {}, swatch, `${node} counted ${plural(tokens, 'token')}`)
-    })
-    const isFull = level >= capacity
-    const use = `${level} of ${plural(capacity, 'token')} in use`
-    return element(
-      'li',
-      {},
-      element(
-        'div',
-        { class: 'use' },
-        element('strong', {}, limit),
-        element('span', { class: isFull ? 'used-up' : '' }, use),
-      ),
-      element('div', { class: 'bar', 'aria-hidden': 'true' }, ...parts),
-      element('ul', { class: 'legend' }, ...legend),
-    )
-  }
+function limitItem({ limit, level }: LimitInspection): Element {
+  const capacity = capacityOf(limit)
+  const used = element('span', { class: 'part' })
+  used.style.width = `${100 * Math.min(1, level / capacity)}%`
+  const use = `${wholeNumber(level)} of ${plural(capacity, 'token')} in use`
+  return element(
+    'li',
+    {},
+    element(
+      'div',
+      { class: 'use' },
+      element('strong', {}, limit),
+      element('span', { class: level >= capacity ? 'used-up' : '' }, use),
+    ),
+    element('div', { class: 'bar', 'aria-hidden': 'true' }, used),
+  )
 }
 
 /** Also the limits per region, which say so in their text. */
@@ -205,37 +193,40 @@ function whyText(inspection: InspectedKey): string {
     limits.some(({ limit, level }) => level >= share * capacityOf(limit))
   if (hasUsed(1)) return 'It has used up its limit.'
   // A fast bucket refills a few tokens between two refusals.
-  return hasUsed(0.9) ? 'It has almost used up its limit.' : 'It has tokens left.'
+  const left = hasUsed(0.9) ? 'It has almost used up its limit.' : 'It has tokens left.'
+  return left + shareText(inspection)
 }
 
-function refusalsText(refusals: RefusalsOfKey, shadow = false): string {
+/** In a split, a key can be refused although it has tokens left. */
+function shareText({ partition }: InspectedKey): string {
+  if (partition === undefined || partition.weight === 1) return ''
+  const when = partition.policy === 'fair' ? ' once the key has run into it' : ''
+  return ` But because of the split, this side admits only ${percent(partition.weight)} of the limit${when}.`
+}
+
+function refusalsText(refusals: RefusalsOfKey, missing: readonly string[], shadow = false): string {
   const { count, minutes, since, last } = refusals
   if (count === 0) return last === undefined ? '' : `Last refused ${dateAndTime(last)}.`
   const what = shadow ? 'The rule would have refused' : 'Refused'
   const start = since === undefined ? '' : ` Refusals began ${dateAndTime(since)}.`
-  return `${what} ${plural(count, 'check')} in the last ${minutes} minutes.${start}`
+  const where = missing.length === 0 ? '' : `, ${whereText(missing)}`
+  return `${what} ${plural(count, 'check')} in the last ${minutes} minutes${where}.${start}`
 }
 
-function deciderText({ owners, partition, perRegion, inRegion, parts }: InspectedKey): string {
+function deciderText({ owners, perRegion, inRegion, parts }: InspectedKey): string {
   const [owner, ...others] = owners
   if (owner === undefined) return ''
   const next = others.slice(0, 2)
   const successors = next.length === 0 ? '' : ` If it fails: ${next.join(', then ')}.`
-  const weight = partition?.weight ?? 1
-  const when = partition?.policy === 'fair' ? ' once the key has run into it' : ''
-  const share =
-    weight === 1
-      ? ''
-      : ` Because of the split, this side admits ${percent(weight)} of the limit${when}.`
   const holders = parts === undefined ? '' : ` Allotments: ${listed(parts.map(allotmentText))}.`
   const [near] = inRegion?.owners ?? []
   const besides = near === undefined ? '' : ` ${near} decides the limits of this region.`
   const where = perRegion ? ' in this region' : ''
-  return `${owner} decides${where}.${successors}${printable(holders)}${besides}${share}`
+  return `${owner} decides${where}.${successors}${printable(holders)}${besides}`
 }
 
 function sourceParts(inspection: InspectedKey): Child[] {
-  const { tier, tiers = [], override, change, rollout } = inspection
+  const { tier, tiers = [], override, change, rollout, usage = [] } = inspection
   if (inspection.noVerdict) return []
   if (inspection.lastLimits) return ['Limits from its last check.']
   const what = [
@@ -245,6 +236,7 @@ function sourceParts(inspection: InspectedKey): Child[] {
     ...tiers.slice(1).map((other) => `also counted in tier ${other.tier}`),
     ...(override === undefined ? [] : [`override for ${override}`]),
     ...(rollout?.canary ? ['limits that are tried first'] : []),
+    ...usage.flatMap(({ granted }) => (granted ? `${plural(granted, 'extra token')} granted` : [])),
   ]
   const from = what.length === 0 ? '' : ` (${listed(what)})`
   if (change === undefined) return ['Limits from the rules file', isolated(from), '.']

@@ -2,7 +2,7 @@ import type { TopKey, TopList, TopOfRule } from '../../src/insight/keys/top/clus
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element, isolated, setText } from '../dom/element.ts'
 import { KeyedList } from '../dom/keyed-list.ts'
-import { nodesText, wholeNumber } from '../dom/numbers.ts'
+import { whereText, wholeNumber } from '../dom/numbers.ts'
 import type { KeyView } from './key-view.ts'
 
 const KEYS = 8
@@ -41,14 +41,14 @@ export class TopView {
       if (sort !== this.#sort.value) return
       const rows = topRows(rules, sort)
       this.#rows.show(rows)
-      this.#keyView.setListedRefusals(sort === 'refused' ? rows : [])
+      this.#keyView.setListedRefusals(sort === 'refused' ? rows : [], missing)
       const [first] = rows
       if (first?.key !== undefined) this.#keyView.suggest({ rule: first.rule, key: first.key })
       const nothing = sort === 'used' ? 'No key has used a token' : 'No check was refused'
       const label = sort === 'used' ? 'Used tokens' : 'Refused checks'
-      const where = missing.length === 0 ? 'on all nodes' : `without ${nodesText(missing)}`
+      const where = whereText(missing)
       const note = `${rows.length === 0 ? nothing : label} in the last ${minutes} minutes, ${where}.`
-      setText(byId('top-note'), note)
+      setText(byId('top-note'), `${note} A node forgets its part when it restarts.`)
     } catch (error) {
       setText(byId('top-note'), errorText(error))
     }

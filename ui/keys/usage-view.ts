@@ -70,7 +70,10 @@ export class UsageView {
       return used + refused === 0 ? [] : [bar('', 0, used), bar('refused', used, used + refused)]
     })
     byId('usage-bars').replaceChildren(...shapes)
-    setText(byId('usage-scale'), `highest bar: ${wholeNumber(scale)} used or refused`)
+    setText(
+      byId('usage-scale'),
+      `highest bar: ${wholeNumber(scale)} used tokens and refused checks (red)`,
+    )
     setText(byId('usage-start'), dayAndTime(bars[0]?.time ?? ''))
     byId('usage').hidden = false
   }
@@ -98,18 +101,19 @@ export function usageBars(
   return bars
 }
 
-/** Nodes store whole minutes, so the sums end with the last one before `askedMs`. */
+/**
+ * Nodes store whole minutes, so the sum ends with the last one before `askedMs`. The refusals are
+ * only in the chart: their sum would be lower than that of the last five minutes, which is above it.
+ */
 export function usageText(usage: UsageList, range: string, askedMs: number): string {
   const { used, refused, usedMore, refusedMore, missing } = usage
-  const tokens = amountText(used, usedMore, 'token')
-  const checks = amountText(refused, refusedMore, 'check')
   const end = new Date(askedMs).toISOString().slice(11, 16)
-  const sums = `Stored for the ${range}, up to ${end} UTC: ${tokens} used, ${checks} refused.`
-  if (missing.length === 0) return sums
+  const time = `for the ${range}, up to ${end} UTC`
+  const least = usedMore === 0 ? '' : `${wholeNumber(used)} to `
+  const sum = `Stored ${time}: ${least}${plural(used + usedMore, 'token')} used.`
+  const isEmpty = used + refused + usedMore + refusedMore === 0
+  if (missing.length === 0)
+    return isEmpty ? `Nothing is stored ${time}. Nodes store each minute when it ends.` : sum
   const why = `Usage is missing from ${nodesText(missing)}: not reachable, or no --data-dir.`
-  return used + refused + usedMore + refusedMore === 0 ? why : `${sums} ${why}`
-}
-
-function amountText(count: number, more: number, noun: string): string {
-  return `${more === 0 ? '' : `${wholeNumber(count)} to `}${plural(count + more, noun)}`
+  return isEmpty ? why : `${sum} ${why}`
 }

@@ -15,7 +15,7 @@ import { stopProcess } from '../../support/processes/real-node.ts'
 
 const AXE = createRequire(import.meta.url).resolve('axe-core/axe.min.js')
 const PATIENCE = { timeout: 60_000, interval: 500 }
-const COMPLETE_USAGE = /^Stored .* checks? refused\.$/
+const COMPLETE_USAGE = /^(Stored .* tokens? used|Nothing is stored .* when it ends)\.$/
 const STEADY_SECONDS = 5
 
 test('the limit holds while a visitor kills the owner on its own page and splits the network', {
@@ -65,11 +65,20 @@ test('the limit holds while a visitor kills the owner on its own page and splits
   await step('split', 133, 2)
   expect(await Promise.all([n1, n2, n3].map(reachedBy))).toEqual([2, 2, 1])
   await expectOtherSide(page, owner === 'n3' ? ['n1', n1] : ['n3', n3])
+  const minority = await openPage(browser, n3)
+  await expectFiguresOfMinority(minority.page)
+  await minority.page.close()
   await page.evaluate(readFileSync(AXE, 'utf8'))
   expect(await page.evaluate('axe.run("#demo").then((it) => it.violations)')).toEqual([])
   await press('Heal the network')
   await expect.poll(() => Promise.all([n1, n2, n3].map(reachedBy)), PATIENCE).toEqual([3, 3, 3])
   await step('healed', 100, 1)
+  for (const text of [
+    /^n1 is unreachable, as n3 sees it$/,
+    /^n3 is unreachable, as n[12] sees it$/,
+  ])
+    await page.locator('#events').getByText(text).first().waitFor()
+  await page.getByRole('heading', { name: 'Checks of all keys, on all nodes' }).waitFor()
 
   const limits = [{ rate: '50/s' }]
   await sendJson(`${n1}/api/v1/rate-limits`, { rule: 'demo', key: 'visitor', limits })
@@ -91,6 +100,20 @@ async function expectOtherSide(
   for (const place of ['#members', '#problems'])
     expect(await page.locator(place).textContent()).not.toContain('failed')
   expect(await page.getByText('owns the key on its side').count()).toBe(2)
+}
+
+/** On the page of n3, each figure says which rule and which nodes it counts. */
+async function expectFiguresOfMinority(page: Page): Promise<void> {
+  for (const text of [
+    'Checks of all keys, without n1 and n2',
+    // The monthly quota has the largest bound, and not the rule of the chart.
+    'worst-case overshoot of the rule plans',
+    /^Refused [\d,]+ checks in the last 5 minutes, without n1 and n2\./,
+    /^It has .*\. But because of the split, this side admits only 33\.3\s% of the limit/,
+  ])
+    await page.getByText(text).waitFor()
+  const limit = await page.locator('#key-limits').textContent()
+  expect(limit).toMatch(/^100\/s burst 100\d+ of 100 tokens in use$/)
 }
 
 /** Whether the last seconds have about `expected` allowed checks each, and many refusals. */

@@ -47,7 +47,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'since when?',
     place: '#key-result',
-    onPage: /Refused \d+ checks in the last 5 minutes\. Refusals began \d/,
+    onPage: /Refused \d+ checks in the last 5 minutes, without n2\. Refusals began \d/,
     command: ['explain', ...KEY],
     printed: /since 20\d\d-/,
   },

@@ -11,6 +11,7 @@ const EXACT = {
   bounded: 0,
   atOnce: 0,
   overshootBound: 0,
+  overshootRule: '',
 }
 
 test('answers that may exceed a limit are counted, whatever the reason is', () => {
@@ -21,6 +22,7 @@ test('answers that may exceed a limit are counted, whatever the reason is', () =
     share: '99.8\u00a0%',
     inexactAnswers: '2',
     overshootBound: '60',
+    overshootLabel: 'worst-case overshoot of any rule, not measured',
   })
   expect(accuracyOf({ ...EXACT, degraded: 3, partitioned: 2 }).inexactAnswers).toBe('5')
   expect(accuracyOf({ ...EXACT, answers: 0 }).share).toBe('–')
@@ -36,9 +38,27 @@ test('bounded answers show their bound and the share at once', () => {
   )
   expect(accuracyOf(history.last(60).reduce(sum))).toEqual({
     hasFault: false,
-    shareLabel: 'answered at once, with overshoot',
+    shareLabel: 'answered at once, in rules with overshoot',
     share: expect.stringMatching(/^75\b/),
     inexactAnswers: '0',
     overshootBound: '11',
+    overshootLabel: 'worst-case overshoot of any rule, not measured',
+  })
+})
+
+test('the largest bound of all nodes and seconds names its rule', () => {
+  const report = { lagMs: 0, partition: { reached: 2, members: 2 }, admin: null }
+  const history = new TrafficHistory()
+  history.add(
+    [
+      { overshootBound: [25, 275, 25], overshootRule: ['api', 'api', 'api'] },
+      { overshootBound: [25, 20_001, 0], overshootRule: ['api', 'plans', ''] },
+    ].map((bounds, at) => {
+      return { id: `${at}`, report: { ...report, recent: { ...recent(10, [9, 9, 9]), ...bounds } } }
+    }),
+  )
+  expect(accuracyOf(history.last(60).reduce(sum))).toMatchObject({
+    overshootBound: '20,001',
+    overshootLabel: 'worst-case overshoot of the rule plans, not measured',
   })
 })
