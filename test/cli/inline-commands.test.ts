@@ -17,7 +17,7 @@ function unknownWords(line: string): string[] {
   // Such a command reads its flags by itself.
   if (usage !== undefined) return []
   if (parameters.length === 0 && /^ \w/.test(line.slice(name.length))) return [line]
-  const known = options.map(({ long }) => long)
+  const known = ['--help', ...options.map(({ long }) => long)]
   if (name === 'serve') known.push(...OPTION_NAMES.map(flagName))
   return line.split(' ').filter((word) => word.startsWith('--') && !known.includes(word))
 }
