@@ -10,7 +10,7 @@ export type Network = (port: number) => Promise<number>
 export const loopback: Network = async (port) => port
 
 /** The relay needs about this long to wake, read and write, in each direction. */
-const RELAY_OVERHEAD_MS = 0.1
+const RELAY_OVERHEAD_MS = 0.05
 const PINGS = 500
 
 export function startDelayedNetwork(stand: TestBed): Network {
