@@ -31,7 +31,7 @@ test.each(CASES)(
 test.each([
   ['a wrong bound', /(?<=\| a split \| )\d+/, '1'],
   ['a wrong simulated figure', /(?<=\| a split \| \d+ \()\d+/, '1'],
-  ['a wrong bound without a flood', /(?<=\| a split \|.*\) \| )\d+(?= \|)/, '1'],
+  ['a wrong bound of a flood', /(?<=\| a split, timed flood \| )\d+/, '1'],
   ['a refusal that does not happen', /(?<=\| a split \|.*)no/, 'yes'],
   ['a refusal that the page denies', /(?<=\| a split \|.*)yes/, 'no'],
   ['a missing row', /\| a split \|.*\n/, ''],

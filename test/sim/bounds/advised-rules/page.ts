@@ -16,6 +16,9 @@ const RULES: readonly (readonly [Rule, string])[] = [
   [LOGINS, '`rate: 5/h`, `on_partition: share`'],
 ]
 
+/** These have a second row, for a key that floods in the moments in which several pods can decide it. */
+const FLOODED: readonly SituationName[] = ['a deployment', 'a lost zone', 'a split']
+
 /** Where the page differs from the formulas or from a run, and which keys have exceeded a bound. */
 export function mistakesOf(
   page: string,
@@ -27,13 +30,15 @@ export function mistakesOf(
     const keys = outcomes.filter((one) => one.rule === rule)
     const ofKind = (kind: KeyOutcome['kind']) => keys.filter((one) => one.kind === kind)
     const { base, ofMoments } = boundOf(rule, situation, pods)
-    const greedy = Math.max(...ofKind('greedy').map(({ excess }) => excess))
+    const cell = (bound: number, kind: KeyOutcome['kind']) =>
+      `${whole(bound)} (${whole(Math.max(...ofKind(kind).map(({ excess }) => excess)))})`
     const isRefused = [...ofKind('calm'), ...ofKind('honest')].some(({ refused }) => refused > 0)
     const cells: [row: string, column: string, expected: string][] = [
-      [situation, `${pods} pods`, `${whole(base + ofMoments)} (${whole(greedy)})`],
-      [situation, 'without a timed flood', whole(base)],
+      [situation, `${pods} pods`, cell(base, 'greedy')],
       [situation, 'refuses within the limit', isRefused ? 'yes' : 'no'],
     ]
+    if (FLOODED.includes(situation))
+      cells.push([`${situation}, timed flood`, `${pods} pods`, cell(base + ofMoments, 'hostile')])
     if (situation === 'no fault') {
       const waits = `${waiting(ofKind('calm'))} / ${waiting(ofKind('greedy'))}`
       cells.push(['checks that wait: calm / greedy', `${pods} pods`, waits])
