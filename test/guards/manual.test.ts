@@ -128,10 +128,10 @@ describe('a planted violation is seen', () => {
       page('docs/internals/a.md', 'word'),
       page('CHANGELOG.md', 'word'),
     ]
-    expect(exceededBudgets(tree(950, 54_049))).toEqual([])
+    expect(exceededBudgets(tree(950, 49_049))).toEqual([])
     expect(exceededBudgets(tree(951, 0))).toEqual([expect.stringContaining('README.md: 951 words')])
-    expect(exceededBudgets(tree(950, 54_050))).toEqual([
-      expect.stringContaining('the manual: 55001 words'),
+    expect(exceededBudgets(tree(950, 49_050))).toEqual([
+      expect.stringContaining('the manual: 50001 words'),
     ])
   })
 })

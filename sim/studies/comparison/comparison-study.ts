@@ -216,7 +216,7 @@ function overshootFigure(runs: readonly ComparedRun[], nodes: number): Figure {
   }
 }
 
-/** The picture of the README. To renew it, copy it from a report to docs/images/limit-through-faults.svg. */
+/** The picture of docs/start/is-weir-for-me.md. To renew it, copy it from a report to docs/images/limit-through-faults.svg. */
 function limitThroughFaultsFigure(runs: readonly ComparedRun[]): Figure {
   return {
     ...admittedFigure(runs, [weirFair, replicatedStoreOpen, replicatedStoreLocal]),
