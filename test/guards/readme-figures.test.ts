@@ -23,8 +23,8 @@ function rangeOf(numbers: readonly number[], decimals = 0): string {
 test.each([
   ['no fault, or a deployment', /^(no fault|a deployment)$/],
   ['a killed pod, or a lost zone', /^(a killed pod|a lost zone)$/],
-  ['a split of a minute', /^a split$/],
-  ['a flood in the moment when pods leave or fall silent', /timed flood$/],
+  ['a third is cut off for a minute', /^a split$/],
+  ['a flood just when one of these begins', /timed flood$/],
 ])('the row "%s" sums up the guarantees of the recommended rule', (title, situations) => {
   const [recommended = ''] = readRepositoryFile('docs/reference/guarantees.md').split('**Logins:**')
   const cells = rowsOf(recommended)

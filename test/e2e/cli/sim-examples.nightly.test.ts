@@ -36,7 +36,7 @@ test('the README has the percentages that its command prints for each split', ()
     return verdict.exec(weir(command.replace(/--split \S+/, flag)))?.[1]
   }
   const readme = readRepositoryFile('README.md')
-  expect(readme).toContain(`the greedy key gets ${percentOf()} % too much`)
+  expect(readme).toContain(`greedy key gets ${percentOf()} % too much`)
   const others = [...readme.matchAll(/`(--split \S+)`[a-z ]* (\d+) %/g)]
   expect(others).toHaveLength(2)
   for (const [, flag, percent] of others) expect(percentOf(flag), flag).toBe(percent)
