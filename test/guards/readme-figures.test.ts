@@ -45,7 +45,8 @@ test('the comparison with Redis has the ranges of the typical workload', () => {
   }
   const ratios = (load: string, title: string) =>
     rangeOf(numbersIn(column(load, title), /\((.+)×\)/), 1)
-  const memory = numbersIn(column('1,000/s', 'private of resident memory, MB'), /^(\d+)/)
+  const memory = (load: string) =>
+    numbersIn(column(load, 'private of resident memory, MB'), /^(\d+)/)
   expect(README).toContain(`takes ${ratios('1,000/s', 'p50, ms')} times as long`)
   expect(README).toContain(
     `needs ${ratios('1,000/s', 'processor time, µs')} times the processor time`,
@@ -53,5 +54,19 @@ test('the comparison with Redis has the ranges of the typical workload', () => {
   expect(README).toContain(
     `At full load it needs ${ratios('64 in flight', 'processor time, µs')} times`,
   )
-  expect(README).toContain(`has ${rangeOf(memory)} MB of private memory`)
+  expect(README).toContain(`has ${rangeOf(memory('1,000/s'))} MB of private memory`)
+  expect(README).toContain(`up to ${Math.max(...memory('64 in flight'))} at full load`)
+})
+
+test('the checks that wait are those of a calm key with 40 pods', () => {
+  const rows = rowsOf(readRepositoryFile('docs/reference/guarantees.md'))
+  const waiting = rows.find(([situation]) => situation?.startsWith('checks that wait'))
+  const [percent] = numbersIn([waiting?.[2]], /^(\d+) %/)
+  expect(README).toContain(`With 40 sidecars, ${percent} % do.`)
+})
+
+test('the failed checks are those of the scale-in in real time', () => {
+  const benchmarks = readRepositoryFile('docs/reference/benchmarks.md')
+  const [percent] = numbersIn([benchmarks], /([\d.]+) % of 300 checks\/s fail/)
+  expect(README).toContain(`no processor time left: [${percent} %]`)
 })
