@@ -522,7 +522,9 @@ export class Membership {
     // Only a new identity outvotes the dead. A node cannot tell whether its own one is new.
     if (transition === 'joined' && !hasRestarted && id !== this.#self.id) {
       this.#lastJoinMs = nowMs
-      this.votes.outvote((other) => this.record(other)?.state === 'dead')
+      // While this node joins, it may know only a part of the absent members, and mistake its side for a majority.
+      if (this.#self.state !== 'joining')
+        this.votes.outvote((other) => this.record(other)?.state === 'dead')
     } else if (state === 'dead' && this.#wasSilentAtLastJoin(member))
       this.votes.outvote((other) => other === id)
   }

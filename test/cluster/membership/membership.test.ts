@@ -403,6 +403,24 @@ test('a joiner keeps the votes as they are when it links to a member that a peer
   expect(table.absence('n3' as NodeId, NOW_MS)?.vote.part).toBeCloseTo(1 / 12, 6)
 })
 
+test.each([
+  ['joining', 0],
+  ['active', 1],
+] as const)('when another node joins, a node that is %s outvotes %i members', (state, outvoted) => {
+  const table = new Membership(memberRecord('n1', state), GOSSIP_MS, NOW_MS)
+  table.merge(memberRecord('n2'), NOW_MS)
+  table.onLinkUp(n2, NOW_MS)
+  const dead = memberRecord('n3', 'dead')
+  table.merge(memberRecord('n3'), NOW_MS)
+  table.merge(dead, NOW_MS)
+  const vote = { part: 1 / 7, isOutvoted: false }
+  const absence = { id: dead.id, forMs: 60_000, deadForMs: 50_000, evidence: [], vote }
+  table.mergeAbsence(dead, absence, NOW_MS)
+  table.merge(memberRecord('n4', 'joining'), NOW_MS)
+  table.merge(memberRecord('n4'), NOW_MS)
+  expect(table.votes.outvotedCount).toBe(outvoted)
+})
+
 test('a joiner takes the evidence of a death although it has never heard the member', () => {
   const table = new Membership(memberRecord('n1', 'joining'), GOSSIP_MS, NOW_MS)
   const dead = memberRecord('n2', 'dead')
