@@ -244,3 +244,25 @@ test.each([
     expect(lines.at(-1)).toContain(`by replica, ${left} left`)
   },
 )
+
+test.each([
+  [
+    [{ algorithm: 'calendar-window', rate: '180/month' }],
+    [{ algorithm: 'calendar-window', rate: '240/month' }, { rate: '90/30d' }],
+  ],
+  [[{ algorithm: 'sliding-window', rate: '240/30d' }], [FIRST_HIT]],
+] as const)(
+  'under `overshoot`, usage under the tier %j shows in the first answer by %j',
+  async (free, pro) => {
+    const steps: Sequence['steps'] = [
+      { action: 'check', node: 0, cost: 3 },
+      { action: 'tier', tier: 'pro' },
+      { action: 'check', node: 1, cost: 4 },
+    ]
+    const tiered = { tier: '{descriptor.plan}', tiers_count: 'together' } as const
+    const file = { properties: { overshoot: 12, ...tiered }, limits: { free, pro }, other: limits }
+    const { wrong, lines } = await play({ key: 'key-341', file, steps }, 594_446_070)
+    expect(wrong).toEqual([])
+    expect(lines.at(-1)).toContain('83 left')
+  },
+)

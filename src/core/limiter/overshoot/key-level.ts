@@ -9,7 +9,7 @@ import type { LimitPolicy } from '../policy.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
 import type { RuleState } from '../tables/rule-state.ts'
-import { takeOverTokens } from './overshoot-limits.ts'
+import { isWindow, smallestBurst, takeOverTokens } from './overshoot-limits.ts'
 
 /**
  * The numbers in an answer that is given at once. They describe the shown limit, which is the one with the
@@ -52,9 +52,12 @@ export function levelSourceOf(state: RuleState, hasAllCounts: boolean): LevelSou
 }
 
 /** Whether only the owner knows the level of this shown limit in a large cluster. */
-export function needsAllCounts({ rate, algorithm }: LimitPolicy): boolean {
-  const opensOnFirstHit = algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
-  return opensOnFirstHit || rate.periodMs >= HOUR_MS
+export function needsAllCounts(limit: LimitPolicy): boolean {
+  return opensOnFirstHit(limit) || limit.rate.periodMs >= HOUR_MS
+}
+
+function opensOnFirstHit({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type === 'fixed-window' && algorithm.opens === 'first-hit'
 }
 
 /** A key that has used more is busy. Infinite if the list has no levels for these limits. */
@@ -103,11 +106,21 @@ export function busyLevel(
 export function bringsUnlistedUse(state: RuleState, key: KeyHash, nowMs: number): boolean {
   const { store, tables, shownIndex } = state
   if (tables === undefined || quietTokens(state, true) > 0) return false
+  // Two tiers can share a table, and the counts do not show which of them has admitted a token.
+  if (state.rule.tierLimits?.every(listsAllUse) === false)
+    return (state.exactUseOf(key, nowMs)[shownIndex] as number) > 0
   const others = tables
     .otherRows(store, key)
     .filter((other) => !mayAddHistories(other.store, store))
   const used = others.length > 0 && usedElsewhere(shownLimit(state), others, nowMs)
   return used && store.replicatedLevel(NO_ROW, shownIndex, nowMs, used) > 0
+}
+
+/** Whether the shown one of these limits is a long bucket or a first-hit window. */
+function listsAllUse(limits: readonly LimitPolicy[]): boolean {
+  const burst = smallestBurst(limits)
+  const shown = limits.find((limit) => limit.burst === burst) as LimitPolicy
+  return opensOnFirstHit(shown) || (needsAllCounts(shown) && !isWindow(shown))
 }
 
 /** Like `addsHistories`, for a replica, which knows only the slices. Shared tables have up to twice as long ones. */

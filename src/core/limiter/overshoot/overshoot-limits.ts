@@ -63,6 +63,6 @@ export function smallestBurst(limits: readonly LimitPolicy[]): number {
   return Math.min(...limits.map(({ burst }) => burst))
 }
 
-function isWindow({ algorithm }: LimitPolicy): boolean {
+export function isWindow({ algorithm }: LimitPolicy): boolean {
   return algorithm !== undefined && algorithm.type !== 'token-bucket'
 }
