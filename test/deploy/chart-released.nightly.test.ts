@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { commitMissing, commitOf } from '../e2e/upgrade/released-build.ts'
@@ -20,6 +21,12 @@ beforeAll(() => {
   const words = ['archive', '--output', archive, commitOf('0.7.0'), 'deploy']
   execFileSync('git', words, { cwd: repository })
   execFileSync('tar', ['-xf', archive], { cwd: folder })
+  // A comment in the sample rules names the recommended overshoot.
+  const rules = join(RELEASED, 'files/rules.yaml')
+  writeFileSync(
+    rules,
+    readFileSync(rules, 'utf8').replace('# overshoot: 1/node', '# overshoot: 25%'),
+  )
 }, HELM_MS_MAX)
 beforeEach(({ skip }) => {
   if (missing !== undefined) skip(missing)
