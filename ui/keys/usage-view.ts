@@ -108,7 +108,7 @@ export function usageBars(
 export function usageText(usage: UsageList, range: string, askedMs: number): string {
   const { used, refused, usedMore, refusedMore, missing } = usage
   const end = new Date(askedMs).toISOString().slice(11, 16)
-  const time = `for the ${range}, up to ${end} UTC`
+  const time = `for the ${range}, up to ${end} UTC, without the current minute`
   const least = usedMore === 0 ? '' : `${wholeNumber(used)} to `
   const sum = `Stored ${time}: ${least}${plural(used + usedMore, 'token')} used.`
   const isEmpty = used + refused + usedMore + refusedMore === 0

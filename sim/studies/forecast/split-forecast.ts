@@ -350,10 +350,10 @@ function methodOf(cluster: OwnCluster, seeds: number): string[] {
   const honest = (HONEST_SHARE * allowedPerS(cluster) * cluster.splitMs) / 1_000
   return [
     'Only requests that arrive during the split count. The limit allows what one exact limiter would admit of them: the rest of the burst, and the refill. An admitted request passes above the limit if such a limiter behind the cluster would refuse it. The percentage is the requests above the limit, divided by those that the limit allows.',
-    'Wrong refusals are the further requests that the limit allows. So a key that gets its whole limit has no wrong refusals, even if one side refuses everything.',
+    'Wrong refusals are the further requests that such a limiter would have admitted. So a key that gets its whole limit all the time has none, even if one side refuses everything.',
     `A key within its limit sends ${formatNumber(honest)} requests, ${formatPercent(HONEST_SHARE)} of a demand of 1x, and loses those that are refused. One such key asks all nodes, and another keeps to one node of the smallest side.`,
     ...demandMethod(cluster),
-    'A policy says what each side admits. share: its share of the limit. majority: the same, but after 10 s the side with most nodes admits the whole limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit.',
+    'A policy says what each side admits. share: its share of the limit. majority: the same, but after 10 s the side with most nodes admits the whole limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit. fair can admit a little more than open, because a node that takes a key over assumes the lowest usage that the counts allow.',
     `Each policy runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The runs differ in the times of requests, and in the side that has the owner of the busiest key. The network has ${networkText(cluster)}.`,
     networkMethod(cluster),
   ]

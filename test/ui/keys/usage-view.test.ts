@@ -31,7 +31,7 @@ test('a bar has the sum of its hours, and rows of another clock are not lost', (
 test('the text says what may be missing, and shows no 0 for nodes that store nothing', () => {
   const usage = { rows: [], used: 1_200, refused: 1, usedMore: 30, refusedMore: 0, missing: ['n2'] }
   expect(usageText(usage, 'last hour', 90_000)).toBe(
-    'Stored for the last hour, up to 00:01 UTC: 1,200 to 1,230 tokens used. ' +
+    'Stored for the last hour, up to 00:01 UTC, without the current minute: 1,200 to 1,230 tokens used. ' +
       'Usage is missing from n2: not reachable, or no --data-dir.',
   )
   expect(usageText({ ...usage, used: 0, refused: 0, usedMore: 0 }, 'last hour', 90_000)).toBe(
@@ -42,6 +42,6 @@ test('the text says what may be missing, and shows no 0 for nodes that store not
 test('a key whose first minute is not stored yet is not shown as unused', () => {
   const usage = { rows: [], used: 0, refused: 0, usedMore: 0, refusedMore: 0, missing: [] }
   expect(usageText(usage, 'last hour', 90_000)).toBe(
-    'Nothing is stored for the last hour, up to 00:01 UTC. Nodes store each minute when it ends.',
+    'Nothing is stored for the last hour, up to 00:01 UTC, without the current minute. Nodes store each minute when it ends.',
   )
 })
