@@ -24,7 +24,7 @@ test.each([
   ['no fault, or a deployment', /^(no fault|a deployment)$/],
   ['a killed pod, or a lost zone', /^(a killed pod|a lost zone)$/],
   ['a third is cut off for a minute', /^a split$/],
-  ['a flood just when one of these begins', /timed flood$/],
+  ['a flood just when a fault or deployment begins', /timed flood$/],
 ])('the row "%s" sums up the guarantees of the recommended rule', (title, situations) => {
   const [recommended = ''] = readRepositoryFile('docs/reference/guarantees.md').split('**Logins:**')
   const cells = rowsOf(recommended)
@@ -62,7 +62,12 @@ test('the checks that wait are those of a calm key with 40 pods', () => {
   const rows = rowsOf(readRepositoryFile('docs/reference/guarantees.md'))
   const waiting = rows.find(([situation]) => situation?.startsWith('checks that wait'))
   const [percent] = numbersIn([waiting?.[2]], /^(\d+) %/)
-  expect(README).toContain(`With 40 sidecars, ${percent} % do.`)
+  expect(README).toContain(`With 40 sidecars, [${percent} %]`)
+})
+
+test('the time between machines is what the relay has added', () => {
+  const [ms = 0] = numbersIn([readRepositoryFile('bench/COMPARISONS.md')], /relay adds ([\d.]+) ms/)
+  expect(README).toContain(`and ${ms.toFixed(1)} ms between machines`)
 })
 
 test('the failed checks are those of the scale-in in real time', () => {

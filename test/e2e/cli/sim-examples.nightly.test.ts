@@ -21,7 +21,7 @@ test('the rule of the README has no warning, and both of its simulations write c
   for (const line of example('README.md', 'sh', 'weir sim').trim().split('\n'))
     weir(line.replace(/^npx weir /, ''))
   for (const report of ['split', 'gossip'])
-    expect(existsSync(join(folder, report, 'index.html'))).toBe(true)
+    expect(existsSync(join(folder, 'report', report, 'index.html'))).toBe(true)
 }, 300_000)
 
 test('the README has the percentages that its command prints for each split', () => {
