@@ -31,6 +31,6 @@ test.each([1_000, 40_000])('a tenth of %i checks/s is refused', (perSecond) => {
 
 test('the rule has a rate per minute and a monthly quota', () => {
   expect(rulesYaml(TYPICAL_LIMIT)).toContain(
-    'limits: [{ rate: 100/m, burst: 20 }, { rate: 100000/month }]',
+    'limits: [{ rate: 100/m, burst: 100 }, { rate: 100000/month }]',
   )
 })
