@@ -43,9 +43,12 @@ const oneByte = {
 /** The libraries that draw charts are large. The rest of the program stays readable, for stack traces. */
 const smallCharts = {
   name: 'small-charts',
-  renderChunk(code, { fileName, moduleIds }) {
-    const isForCharts = moduleIds.some((id) => /node_modules.vega/.test(id))
-    return isForCharts ? minifySync(fileName, code, { module: true }).code : null
+  // After `renderChunk`, Rolldown would indent the code again.
+  generateBundle(_options, bundle) {
+    for (const file of Object.values(bundle)) {
+      if (!file.moduleIds?.some((id) => /node_modules.vega/.test(id))) continue
+      file.code = minifySync(file.fileName, file.code, { module: true }).code
+    }
   },
 }
 
