@@ -1,6 +1,6 @@
 import { isCalendar, lowestEstimate } from './calendar-dates.ts'
 import { burstOf, isBucket, isSameLimit, type Limit, rateOf } from './limit.ts'
-import type { History, Period, Reading, Use } from './usage-log.ts'
+import { appliedTo, type History, type Period, type Reading, type Use } from './usage-log.ts'
 
 /** The shortest length of each unit of the calendar. */
 const DAYS: Readonly<Record<string, number>> = {
@@ -56,10 +56,13 @@ export function usesFor(
   const [firstRequestMs = nowMs] = periods.slice(since).flatMap((one) => one.firstRequestMs ?? [])
   const isOldestFirst = reading.isStrict && !former.every(isBucket)
   const isLowest = reading.memory === 1 && !reading.isLate
+  const hasLostLevel = isBucket(limit) && !periods[since - 1]?.limits.some(isBucket)
   const known = isLowest ? withCalendarEstimate(limit, uses, ofRule, begin.fromMs.min) : uses
   return (isOldestFirst ? cancelOldest(known, begin.fromMs.min) : known).flatMap((use) => {
     if (use.atMs.min >= begin.fromMs.min) return [use]
     if (isForgotten(use, former, reading, nowMs)) return []
+    if (reading.isLate && hasLostLevel && isAdmissionOf(limit, use))
+      return [lateAdmission(use, limit, nowMs)]
     const { min, max } = use.atMs
     const atMs = reading.isLate ? { min, max: Math.min(max + lateMs, nowMs) } : use.atMs
     const { tokensElsewhere } = use
@@ -70,6 +73,19 @@ export function usesFor(
       { ...use, tokens: { ...tokensElsewhere, min: tokensElsewhere.min + debt.min }, debt, atMs },
     ]
   })
+}
+
+function isAdmissionOf(limit: Limit, use: Use): boolean {
+  return appliedTo(use, limit) && !use.isForced && use.tokens.min > 0
+}
+
+/**
+ * A bucket that returns after windows gets its level from its own counts. Each token counts at the end
+ * of its slice, so the level can be a little above the burst.
+ */
+function lateAdmission(use: Use, limit: Limit, nowMs: number): Use {
+  const max = Math.min(use.atMs.max + Math.max(...slicesMs([limit])), nowMs)
+  return { ...use, atMs: { ...use.atMs, max }, isForced: true }
 }
 
 /**

@@ -68,6 +68,12 @@ test('a short window may miss what a daily calendar has counted in the minute be
   expect(failures.join('\n\n')).toBe('')
 })
 
+test('a bucket that returns after windows may count its own tokens a slice late', async () => {
+  const run = { nodes: VIRTUAL_NODES, draw: oneKeySequence, sequences: 1 }
+  const { failures } = await playRandomSequences({ ...run, firstSeed: 1_375_641_200 })
+  expect(failures.join('\n\n')).toBe('')
+})
+
 /** Takes one token too few for a cost of 3. */
 class WrongClient extends MemoryClient {
   override ask(action: string, body: { readonly cost?: number }): Promise<Reply> {

@@ -136,7 +136,8 @@ function lastUseOfBuckets(store: KeyStore, row: number, nowMs: number): number {
  * 1. This node decides the key in this row, and in no other table.
  * 2. No replicated count has changed.
  * 3. A window contains all that the key has used in it, in any table, even above its count.
- * 4. A bucket contains that use up to its burst. Only a debt goes beyond the burst.
+ * 4. A bucket contains that use up to its burst. Only a debt goes beyond the burst, or the refill of one
+ *    slice if the key returns from windows to a bucket that has counts of its own.
  * 5. A limit that the key had until now keeps its exact level.
  * 6. During a partition, the key keeps its share, and its use counts with the weight of the share.
  * 7. The key keeps the last billing day that this node has seen.
