@@ -34,8 +34,8 @@ export interface InFlightCheck extends ForwardedCheck {
   readonly expiresMs?: number | undefined
   /** Whether this is the `undo` of a check of this node's client; see `UNDO_TIMEOUT_MS`. */
   readonly undoesOwnCheck?: boolean | undefined
-  /** It has arrived so late that its sender may have had it decided elsewhere. */
-  readonly mayBeDecided?: boolean | undefined
+  /** For a request of a peer: after this time, the peer may have had it decided elsewhere. */
+  readonly lateAfterMs?: number | undefined
 }
 
 /** `triedNodes` of a check that is sent for the first time. */

@@ -158,7 +158,7 @@ export class RequestRouter {
         inRegion: undefined,
         expiresMs: validForMs === undefined ? undefined : nowMs - lateMs + validForMs,
         undoesOwnCheck: false,
-        mayBeDecided: lateMs > FORWARD_TIMEOUT_MS_MIN,
+        lateAfterMs: nowMs - lateMs + FORWARD_TIMEOUT_MS_MIN,
       }
       const check = validForMs === undefined ? received : delayedBy(received, lateMs)
       if (isForHolder) this.#decideLocally(check, nowMs)

@@ -67,7 +67,7 @@ export function toInFlightCheck(
     inRegion,
     expiresMs: undefined,
     undoesOwnCheck: action === 'undo' && receipt !== undefined,
-    mayBeDecided: false,
+    lateAfterMs: undefined,
   }
 }
 

@@ -53,7 +53,7 @@ export function recordDecision(
   gossip: RefusalGossip,
   state: RuleState,
   key: KeyHash,
-  { action, mayBeDecided }: Pick<InFlightCheck, 'action' | 'mayBeDecided'>,
+  { action, lateAfterMs }: Pick<InFlightCheck, 'action' | 'lateAfterMs'>,
   decision: Decision,
   ofSide: SideLimit,
   nowMs: number,
@@ -61,7 +61,8 @@ export function recordDecision(
   const isSplit = ofSide.type === 'fair'
   // Only a refusal that reaches a customer counts. A check that two nodes decide counts twice until its undo, so
   // the late decision or the undo can be a refusal. If the sender does use a late one, its next checks say so.
-  const isRefusal = action === 'check' && decision.type === 'refused' && !mayBeDecided
+  const isLate = lateAfterMs !== undefined && nowMs > lateAfterMs
+  const isRefusal = action === 'check' && decision.type === 'refused' && !isLate
   const store = isSplit || isRefusal || action !== 'check' ? state.presentStore(key) : undefined
   const refusedKeys = store?.refusedKeys
   if (store === undefined || refusedKeys === undefined) return
