@@ -13,14 +13,16 @@ import type { Simulation } from './simulation.ts'
  * these and the node that wrote the counts are compared. All nodes are read at the same time, that
  * of the clock that is furthest ahead, because its node may have dropped slices that others still
  * hold.
+ *
+ * @param joiners These replicas may be ahead of the others: see `isAheadByJoin`.
  */
-export function hasConverged(world: Simulation): boolean {
+export function hasConverged(world: Simulation, joiners: readonly NodeId[] = []): boolean {
   const hosts = world.liveNodes.map((id) => [id, world.host(id)] as const)
   const nowMs = Math.floor(Math.max(world.nowMs, ...hosts.map(([, host]) => host.nowMs)))
   const nodes = new Map(hosts.map(([id, { node }]) => [id, node]))
   const all = [...nodes.values()]
   if (all.some(({ replica }) => replica.membership.mode.isPartial))
-    return areHolderCountsEqual(nodes, nowMs)
+    return areHolderCountsEqual(nodes, nowMs, joiners)
   const [first, ...others] = all.map(({ limiter }) =>
     limiter.digest(Number.MAX_SAFE_INTEGER, nowMs),
   )
@@ -31,8 +33,8 @@ export function hasConverged(world: Simulation): boolean {
 export function areLiveCountsEqual(world: Simulation): boolean {
   const nodes = new Map(world.liveNodes.map((id) => [id, world.host(id).node]))
   const nowMs = Math.floor(Math.max(...world.liveNodes.map((id) => world.host(id).nowMs)))
-  return entriesOf(nodes, nowMs).every(({ writer, incarnation, countsByNode }) => {
-    if (nodes.get(writer)?.replica.membership.self.incarnation !== incarnation) return true
+  return entriesOf(nodes, nowMs).every(({ hasEnded, countsByNode }) => {
+    if (hasEnded) return true
     return countsByNode.size === nodes.size && new Set(countsByNode.values()).size === 1
   })
 }
@@ -60,32 +62,60 @@ function digestName({ rule, limit }: DigestBlock): string {
 interface ActorEntry {
   readonly hashHi: number
   readonly writer: NodeId
-  readonly incarnation: number
+  /** Whether the process that wrote the counts has ended. */
+  readonly hasEnded: boolean
   /** By node: the counts of its live slices, as a text. */
   readonly countsByNode: Map<NodeId, string>
 }
 
-function areHolderCountsEqual(nodes: ReadonlyMap<NodeId, Node>, nowMs: number): boolean {
+function areHolderCountsEqual(
+  nodes: ReadonlyMap<NodeId, Node>,
+  nowMs: number,
+  joiners: readonly NodeId[],
+): boolean {
   const [reference] = nodes.values()
-  for (const { hashHi, writer, countsByNode } of entriesOf(nodes, nowMs)) {
+  for (const entry of entriesOf(nodes, nowMs)) {
+    const { hashHi, writer, countsByNode } = entry
     const replicas =
       reference?.replica.replicaSets.replicas(hashHi).filter((id) => nodes.has(id)) ?? []
-    const [first, ...others] = countsByNode.has(writer) ? [...replicas, writer] : replicas
+    const holders = countsByNode.has(writer) ? [...replicas, writer] : replicas
+    const [first, ...others] = holders.filter(
+      (id) => !joiners.includes(id) || !isAheadByJoin(id, holders, entry),
+    )
     const counts = first === undefined ? undefined : countsByNode.get(first)
     if (others.some((id) => countsByNode.get(id) !== counts)) return false
   }
   return true
 }
 
+/**
+ * The last counts of a process may reach only the node that has forwarded the checks. A joiner asks all
+ * members, so it gets them. The other replicas get them in their next round with the joiner.
+ */
+function isAheadByJoin(joiner: NodeId, holders: readonly NodeId[], entry: ActorEntry): boolean {
+  const { hasEnded, countsByNode } = entry
+  const own = countsByNode.get(joiner)
+  const hasSource = [...countsByNode].some(
+    ([id, counts]) => !holders.includes(id) && counts === own,
+  )
+  const isAhead = (id: NodeId) => tokensIn(own) >= tokensIn(countsByNode.get(id))
+  return hasEnded && hasSource && holders.every(isAhead)
+}
+
+function tokensIn(counts = ''): number {
+  return [...counts.matchAll(/:(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0)
+}
+
 function entriesOf(nodes: ReadonlyMap<NodeId, Node>, nowMs: number): ActorEntry[] {
   const entries = new Map<string, ActorEntry>()
-  for (const [id, node] of nodes) collectEntries(id, node, nowMs, entries)
+  for (const [id, node] of nodes) collectEntries(id, node, nodes, nowMs, entries)
   return [...entries.values()]
 }
 
 function collectEntries(
   id: NodeId,
   { limiter }: Node,
+  nodes: ReadonlyMap<NodeId, Node>,
   nowMs: number,
   into: Map<string, ActorEntry>,
 ): void {
@@ -100,7 +130,8 @@ function collectEntries(
         const hashHi = table.hi(row)
         const { node, incarnation, credit } = limiter.actors.get(table.actor(row))
         const name = `${rule.name} ${hashHi} ${table.lo(row)} ${node} ${incarnation} ${credit}`
-        const create = () => ({ hashHi, writer: node, incarnation, countsByNode: new Map() })
+        const hasEnded = nodes.get(node)?.replica.membership.self.incarnation !== incarnation
+        const create = () => ({ hashHi, writer: node, hasEnded, countsByNode: new Map() })
         getOrCreate(into, name, create).countsByNode.set(id, counts)
       }
     }

@@ -1,4 +1,5 @@
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
+import type { NodeId } from '../../../crdt/node-id.ts'
 import { RECOVERY_MS } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { areLiveCountsEqual, hasConverged } from '../../engine/replica-convergence.ts'
@@ -13,7 +14,8 @@ import type { Oracle, OracleContext } from '../oracle.ts'
  * Not checked where replicas cannot converge: tables are full, rules differ, clocks differ by more
  * than a second (then nodes reject each other's counts), or a byzantine node has inflated its own
  * counts, which it does not accept back. Nor are counts of a process that has ended, if its last frames
- * may arrive only when a path opens again: they need further rounds.
+ * may arrive only when a path opens again, or if a joiner has found them at a node that is no replica:
+ * they need further rounds.
  */
 export const replicaConvergence: Oracle = {
   invariant: 4,
@@ -21,12 +23,14 @@ export const replicaConvergence: Oracle = {
   watch(context) {
     const { world, experiment, timeline, judges, report } = context
     const hasLateFrames = experiment.faults.some(({ type }) => BLOCKING_FAULTS.has(type))
-    return afterRecovery(context, () => {
+    const joiners: NodeId[] = []
+    const checks = afterRecovery(context, () => {
       if (!judges(!timeline.rulesDiffer && !timeline.hasInflatedCounts && canConverge(context)))
         return
-      if (!hasConverged(world) && !(hasLateFrames && areLiveCountsEqual(world)))
+      if (!hasConverged(world, joiners) && !(hasLateFrames && areLiveCountsEqual(world)))
         report(`replicas still differ ${RECOVERY_MS} ms after recovery began`)
     })
+    return { ...checks, onNodeStart: (node) => joiners.push(node) }
   },
 }
 
