@@ -106,13 +106,14 @@ test('the page leads to one limit on three servers, which survives the loss of o
     expect(runOn(server, 'stat --format "%U %a" /etc/weir/secret.key')).toBe('weir 600\n')
   }
 
-  // 20 at once with an overshoot of 2, and then 100 in a minute.
+  // 100 at once with an overshoot of 25, and then 100 in a minute.
+  expect(page).toContain('429 after 100 to 125 requests')
   const startMs = performance.now()
-  const statuses = request(60, '10.0.0.21')
+  const statuses = request(300, '10.0.0.21')
   const refilled = Math.ceil((performance.now() - startMs) / 600)
   const allowed = statuses.filter((status) => status === '200').length
-  expect(allowed).toBeGreaterThanOrEqual(20)
-  expect(allowed).toBeLessThanOrEqual(22 + refilled)
+  expect(allowed).toBeGreaterThanOrEqual(100)
+  expect(allowed).toBeLessThanOrEqual(125 + refilled)
   expect(new Set(statuses)).toEqual(new Set(['200', '429']))
 
   // Meanwhile, another client asks all the time.
