@@ -1,4 +1,5 @@
 import { Placement } from '../../cluster/ring/placement.ts'
+import { FORWARD_ATTEMPTS_MAX, FORWARD_STALE_MS } from '../../cluster/routing/resource-limits.ts'
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
@@ -80,7 +81,7 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  * A fault affects a key if it affects the key's owner, or a fallback because a node before it in
  * the preference list has, or recently had, a fault. A slow node and a node that others cannot
  * understand may be the fallback of any node. No fault costs more than the demand from a time of Δ
- * before it until all nodes agree again. Without faults the bound is 0.
+ * before it until all nodes agree again, and the forwards that a split has held back. Without faults the bound is 0.
  *
  * Window limits have R = count/period and B = count. They differ in these points:
  *
@@ -394,16 +395,27 @@ class FaultCost {
 
   tokensMax(window: FaultWindow, windows: readonly FaultWindow[]): number {
     const { fromMs, untilMs } = window
-    const requested = this.#demand.tokensWithin(
-      fromMs - this.#staleMs,
-      untilMs + this.#staleMs + RECOVERY_GRACE_MS,
-    )
+    const requested =
+      this.#demand.tokensWithin(
+        fromMs - this.#staleMs,
+        untilMs + this.#staleMs + RECOVERY_GRACE_MS,
+      ) + this.#repeatedTokens(window)
     const mayLoseRefunds = window.fault.type === 'slow' && this.#demand.hasRefunds
     const cost = this.#faultTokens(window, windows) + this.#allotmentTokens(window.fault)
     const unknown = this.#isFairBucket ? this.#burst : 0
     return mayLoseRefunds
       ? requested + unknown
       : Math.min(requested + unknown, cost > 0 ? cost + this.#leasedTokensMax : 0)
+  }
+
+  /**
+   * When a split ends, the forwards of its last second still arrive. Each node that was asked in vain can
+   * admit such a check again. No client gets these tokens, but they count until their undo.
+   */
+  #repeatedTokens({ fault, untilMs }: FaultWindow): number {
+    if (fault.type !== 'split') return 0
+    const repeats = Math.min(FORWARD_ATTEMPTS_MAX, this.#experiment.nodes - 1)
+    return repeats * this.#demand.tokensWithin(untilMs - FORWARD_STALE_MS, untilMs)
   }
 
   #faultTokens(window: FaultWindow, windows: readonly FaultWindow[]): number {
