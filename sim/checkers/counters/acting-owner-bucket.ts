@@ -1,4 +1,9 @@
-import { ACTING, NO_ROW, PARTITION_MULTIPLIED } from '../../../src/core/limiter/store/key-table.ts'
+import {
+  ACTING,
+  ESTIMATED,
+  NO_ROW,
+  PARTITION_MULTIPLIED,
+} from '../../../src/core/limiter/store/key-table.ts'
 import {
   type Experiment,
   hasQuotas,
@@ -143,6 +148,8 @@ function areComparable(
   const { key } = now
   if (timeline.clocksDiffer || timeline.rulesDiffer || now.heldKey.mayHaveEvicted) return false
   if (then.hasPartitionMultiplier || now.hasPartitionMultiplier) return false
+  // Under `fair`, an estimate rises to its highest level when the node hears that the key was refused.
+  if (then.isLowEstimate && !now.isLowEstimate) return false
   if (key.mayCountElsewhere && hasQuotas(experiment, key.rule)) return false
   if (Math.max(timeline.lastDisturbanceMs, key.limitsChangedMs) >= then.heldKey.nowMs) return false
   if (!timeline.hasInflatedCounts) return true
@@ -178,6 +185,8 @@ interface BucketSample {
    * the bucket holds more than was admitted.
    */
   readonly hasPartitionMultiplier: boolean
+  /** Under `fair`: the level is an estimate, and the node knows of no refusal of the key. */
+  readonly isLowEstimate: boolean
   /** See `uncountedReports`. */
   readonly uncounted: readonly number[]
 }
@@ -200,7 +209,17 @@ function bucketOf(
   const self = currentActorOf(world, held.node)
   const { incarnation } = self
   const uncounted = uncountedReports(key, self, held)
-  return { key, heldKey: held, incarnation, level, hasPartitionMultiplier, uncounted }
+  const isLowEstimate =
+    store.table.hasFlag(row, ESTIMATED) && store.refusedKeys?.has(row, held.nowMs) === false
+  return {
+    key,
+    heldKey: held,
+    incarnation,
+    level,
+    hasPartitionMultiplier,
+    isLowEstimate,
+    uncounted,
+  }
 }
 
 function isSameBucket(then: BucketSample, now: BucketSample): boolean {
