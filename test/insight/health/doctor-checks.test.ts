@@ -220,7 +220,7 @@ const PROBLEMS: [
   [
     'partition',
     'fail',
-    'none does on a majority that misses only one member or has replaced the missing ones',
+    'A majority then keeps the full limits if it misses only one member, or has replaced the missing ones',
     { partition: { reached: 6, members: 8 } },
   ],
   ['gossip', 'warn', 'n2 500 ms, 4', peer({ settings: { ...SETTINGS, fanout: 4 } })],
