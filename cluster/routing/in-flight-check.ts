@@ -34,7 +34,7 @@ export interface InFlightCheck extends ForwardedCheck {
   readonly expiresMs?: number | undefined
   /** Whether this is the `undo` of a check of this node's client; see `UNDO_TIMEOUT_MS`. */
   readonly undoesOwnCheck?: boolean | undefined
-  /** For a request of a peer: after this time, the peer may have had it decided elsewhere. */
+  /** For a request of a peer: after this time, the peer may have asked another node. */
   readonly lateAfterMs?: number | undefined
 }
 

@@ -81,7 +81,8 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  * A fault affects a key if it affects the key's owner, or a fallback because a node before it in
  * the preference list has, or recently had, a fault. A slow node and a node that others cannot
  * understand may be the fallback of any node. No fault costs more than the demand from a time of Δ
- * before it until all nodes agree again, and the forwards that a split has held back. Without faults the bound is 0.
+ * before it until all nodes agree again. A split adds the forwarded checks that it has held back.
+ * Without faults the bound is 0.
  *
  * Window limits have R = count/period and B = count. They differ in these points:
  *
@@ -409,8 +410,9 @@ class FaultCost {
   }
 
   /**
-   * When a split ends, the forwards of its last second still arrive. Each node that was asked in vain can
-   * admit such a check again. No client gets these tokens, but they count until their undo.
+   * A split holds back forwarded checks, so their sender asks other nodes. When the split ends, the checks
+   * of its last second arrive late, and each receiver can admit them again. No client gets these tokens,
+   * but they count until the sender gives them back.
    */
   #repeatedTokens({ fault, untilMs }: FaultWindow): number {
     if (fault.type !== 'split') return 0
