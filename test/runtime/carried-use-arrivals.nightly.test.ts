@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, test, vi } from 'vitest'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
@@ -160,14 +161,16 @@ test('a check that cannot wait for the former counts uses the copies at its node
   expect(await take(cluster, 0)).toEqual([30])
 })
 
-test.each(['100/month', '100/30d'])(
-  'an override of %s keeps what release 0.1.0 has counted',
-  async (rate) => {
-    const cluster = await MemoryCluster.startWithDisks(3, plain([{ rate: '10/h' }], {}, [{ rate }]))
-    for (const { driver } of cluster.nodes)
-      driver.changeRules(driver.book.withOverridesAsRules(true))
-    await take(cluster, 30)
-    await cluster.restartAll()
+// Release 0.1.0 has a counter for each override. It wrote the samples with these rules and with the secrets
+// and the start time of `MemoryCluster`, after each key had taken 30 tokens.
+test.each(['month', '30d'])(
+  'an override of 100/%s keeps what release 0.1.0 has counted',
+  async (unit) => {
+    const rules = plain([{ rate: '10/h' }], {}, [{ rate: `100/${unit}` }])
+    const cluster = await MemoryCluster.startWithDisks(3, rules)
+    await cluster.restartAll(
+      readFileSync(new URL(`samples/overrides-0.1.0-${unit}.bin`, import.meta.url)),
+    )
     expect(await take(cluster, 1)).toEqual([69])
     expect(await take(cluster, 1, 2)).toEqual([68])
   },

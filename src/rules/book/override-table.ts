@@ -39,10 +39,6 @@ export class OverrideTable {
     this.#hasOnlyExactKeys = networks.length + patterns.length === 0
   }
 
-  get exactKeys(): readonly (readonly [key: string, entry: OverrideEntry])[] {
-    return [...this.#exact]
-  }
-
   find(key: string, nowMs: number): OverrideEntry | undefined {
     const exact = this.#exact.get(key)
     if (exact !== undefined && isInForce(exact, nowMs)) return exact

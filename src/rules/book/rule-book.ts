@@ -27,7 +27,6 @@ import { RequestLimits } from './request-limits.ts'
 import {
   areTooLongForName,
   type CountedRule,
-  canCountOverridesAsRules,
   counterOfTier,
   createDenyActions,
   createRegionCounters,
@@ -68,11 +67,6 @@ export interface OwnLimits {
 }
 
 export interface RuleBookOptions {
-  /**
-   * Whether each override has a counter of its own, as in release 0.1.0. Ignored for files that it
-   * could not load. Default: no.
-   */
-  readonly overridesAsRules?: boolean
   /** The version, if it is known. With many overrides, its calculation takes long. */
   readonly version?: string | undefined
   /** The rules and tiers as they are written (`RulesShape`), for changes at run time. */
@@ -97,7 +91,6 @@ export class RuleBook {
   readonly regionCounters: ReadonlyMap<string, string>
   /** 16 hexadecimal digits. Equal for files with the same definitions. */
   readonly version: string
-  readonly hasOverridesAsRules: boolean
   /** Whether the checks of some keys must be observed; see `CanaryLimits`. */
   readonly hasCanaries: boolean
   readonly #options: RuleBookOptions
@@ -106,13 +99,11 @@ export class RuleBook {
   readonly #requestLimits = new RequestLimits()
 
   constructor(definition: RulesDefinition, options: RuleBookOptions = {}) {
-    const { overridesAsRules = false, version, runTimeLimits } = options
+    const { version, runTimeLimits } = options
     this.definition = definition
     this.#options = options
-    this.hasOverridesAsRules = overridesAsRules && canCountOverridesAsRules(definition)
     const coreRules = new Map<string, Rule>()
-    const form = { countsOverridesAsRules: this.hasOverridesAsRules, runTimeLimits }
-    const entries = createRuleEntries(definition, form, coreRules)
+    const entries = createRuleEntries(definition, runTimeLimits, coreRules)
     this.#entries = new Map(entries.map((entry) => [entry.rule.name, entry]))
     this.hasCanaries = entries.some(({ canaries }) => canaries !== undefined)
     this.#simpleCosts = new Map(
@@ -240,29 +231,6 @@ export class RuleBook {
   inMode(mode: WholeMode): RuleBook {
     const definition = inMode(this.definition, mode)
     return new RuleBook(definition, { ...this.#options, version: undefined, mode })
-  }
-
-  /** Returns the same rules with another form of their overrides; see `RuleBookOptions`. */
-  withOverridesAsRules(overridesAsRules: boolean): RuleBook {
-    const isWanted = overridesAsRules && canCountOverridesAsRules(this.definition)
-    const hasWantedForm =
-      isWanted === this.hasOverridesAsRules || this.definition.overrides.length === 0
-    return hasWantedForm
-      ? this
-      : new RuleBook(this.definition, { ...this.#options, overridesAsRules, version: this.version })
-  }
-
-  /**
-   * The keys whose overrides can have counters of their own. Keys of networks and patterns are
-   * missing, because only their hashes are known.
-   */
-  get overriddenKeys(): readonly { readonly rule: string; readonly key: string }[] {
-    if (!canCountOverridesAsRules(this.definition)) return []
-    return [...this.#entries.values()].flatMap(({ rule: { name: rule }, overrides }) => {
-      return (overrides?.exactKeys ?? []).flatMap(([key, { counting }]) => {
-        return counting.counter === undefined ? [] : [{ rule, key }]
-      })
-    })
   }
 
   /** The overrides whose keys another counter would count without them. */

@@ -1,4 +1,3 @@
-import { RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
 import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'
@@ -53,35 +52,18 @@ export interface Canaries extends Pick<CanaryLimits, 'groupOf'> {
   readonly counting: Counting
 }
 
-/** How the keys with limits of their own are counted. */
-export interface CountingForm {
-  /** Whether each override has a counter of its own. */
-  readonly countsOverridesAsRules: boolean
-  readonly runTimeLimits: RunTimeLimits | undefined
-}
-
 export const NO_TIER = ''
 
 type CoreRules = Map<string, Rule>
 
 /**
- * Whether each override can have a counter of its own, as in release 0.1.0, which loads no other
- * files.
- */
-export function canCountOverridesAsRules({ rules, tiers, overrides }: RulesDefinition): boolean {
-  const tables = rules.map(({ limits }) => (isTiered(limits) ? tiers.length : 1))
-  return tables.reduce((sum, count) => sum + count, overrides.length) <= RULES_MAX
-}
-
-/**
  * Adds the counters of all rules, and says which of them counts which keys. The keys of overrides
- * are counted by the counter with the name of the rule. With `countsOverridesAsRules`, each
- * override has a counter of its own, as in release 0.1.0. The local mode always needs that, and
- * overrides with many long limits.
+ * are counted by the counter with the name of the rule. An override has a counter of its own in local
+ * mode, and if it has many long limits.
  */
 export function createRuleEntries(
   { rules, tiers, overrides }: RulesDefinition,
-  { countsOverridesAsRules, runTimeLimits }: CountingForm,
+  runTimeLimits: RunTimeLimits | undefined,
   coreRules: CoreRules,
 ): CountedRule[] {
   const overridesOf = new Map<string, OverrideDefinition[]>(rules.map(({ name }) => [name, []]))
@@ -99,10 +81,7 @@ export function createRuleEntries(
     const individual = sharedCountings(rule)
     const entries = (overridesOf.get(rule.name) ?? []).map((override): OverrideEntry => {
       const { key, limits, expiresMs } = override
-      const isRule =
-        countsOverridesAsRules ||
-        rule.local ||
-        areTooLongForName(rule.name, countedLimits(rule, limits))
+      const isRule = rule.local || areTooLongForName(rule.name, countedLimits(rule, limits))
       const counting = isRule
         ? add(overrideCounterName(rule.name, key), limits)
         : individual(limits)

@@ -24,7 +24,7 @@ overrides:
   - { rule: open, key: a, limits: [{ rate: 8/s }] }
   - { rule: old, key: a, limits: [{ rate: 0/s }] }
 `
-const book = parseRules(text, 'rules.yaml').withOverridesAsRules(false)
+const book = parseRules(text, 'rules.yaml')
 const policy = (count: number) => ({ rate: { count, periodMs: 1_000 }, burst: count })
 const named = (rule: string, key: string, from = book) => {
   const {
@@ -68,36 +68,6 @@ describe('keys with individual limits', () => {
       { name: 'asked', limits: [policy(1)], acceptsLimits: true },
     ])
     expect([...book.consequences.keys()]).toEqual(['plain'])
-  })
-})
-
-describe('the form of overrides for nodes of release 0.1.0', () => {
-  const old = book.withOverridesAsRules(true)
-  const oldRule = overrideCounterName('plain', 'a')
-
-  it('has one counter for each override, and the same version', () => {
-    expect(old.version).toBe(book.version)
-    expect(named('plain', 'a', old)).toEqual({ key: 'a', counter: oldRule })
-    expect(old.coreRules.find(({ name }) => name === oldRule)?.limits).toEqual([policy(7)])
-    expect(old.inMode('shadow').hasOverridesAsRules).toBe(true)
-  })
-
-  it('is known for every exact key that another counter counts', () => {
-    expect(book.overriddenKeys).toEqual([
-      { rule: 'plain', key: 'a' },
-      { rule: 'tiered', key: 'a' },
-      { rule: 'open', key: 'a' },
-    ])
-  })
-
-  it('is not used for files that 0.1.0 cannot load', () => {
-    const lines = Array.from({ length: 300 }, (_, index) => {
-      return `  - { rule: plain, key: k${index}, limits: [{ rate: 9/s }] }\n`
-    })
-    const large = parseRules(text + lines.join(''), 'rules.yaml').withOverridesAsRules(true)
-    expect(large.hasOverridesAsRules).toBe(false)
-    expect(large.overriddenKeys).toEqual([])
-    expect(named('plain', 'k7', large)).toMatchObject({ counter: 'plain', limits: [policy(9)] })
   })
 })
 

@@ -129,18 +129,19 @@ describe('leases', () => {
   it('apply to all key tables of a rule, except the one of blocked keys', () => {
     const { coreRules } = parseRules(
       `version: 1
+tiers:
+  free: { limits: [{ rate: 100/s }] }
 rules:
-  - { name: hot, limits: [{ rate: 100/s }], leases: true, block: 5m }
+  - { name: hot, tier: "{descriptor.plan}", tier_default: free, leases: true, block: 5m }
   - { name: cold, limits: [{ rate: 100/s }] }
 overrides:
   - { rule: hot, key: vip, limits: [{ rate: 500/s }] }
 `,
       'rules.yaml',
-    ).withOverridesAsRules(true)
+    )
     const leased = coreRules.filter(({ leases }) => leases).map(({ name }) => name)
-    expect(leased).toHaveLength(2)
-    expect(leased[0]).toBe('hot')
-    expect(leased).not.toContain(blockCounterName('hot'))
+    expect(leased).toEqual(['hot@free', 'hot'])
+    expect(coreRules.map(({ name }) => name)).toContain(blockCounterName('hot'))
   })
 })
 

@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises'
+import { open, rm } from 'node:fs/promises'
 import { pino } from 'pino'
 import { onTestFinished, vi } from 'vitest'
 import type { Transport, TransportListener } from '../../../cluster/transport.ts'
@@ -141,10 +141,16 @@ export class MemoryCluster {
     this.nodes[index] = this.nodes.pop() as ClusterNode
   }
 
-  /** All nodes stop at the same time, and start with what their disks have. */
-  async restartAll(): Promise<void> {
+  /** All nodes stop at the same time, and start with what their disks have, or with this snapshot. */
+  async restartAll(snapshot?: Uint8Array): Promise<void> {
     await this.#close([...this.nodes.keys()])
-    await this.#openAll(this.nodes.map(({ driver }) => driver.name))
+    const names = this.nodes.map(({ driver }) => driver.name)
+    for (const { snapshotFile } of names.map((name) => this.#filesOf(name))) {
+      if (snapshot === undefined || snapshotFile === undefined) continue
+      await rm(snapshotFile)
+      await (await open(snapshotFile, 'a')).appendFile(snapshot)
+    }
+    await this.#openAll(names)
     await this.#untilReady()
   }
 
