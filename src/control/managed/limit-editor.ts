@@ -136,7 +136,7 @@ export class LimitEditor {
     }
     const value = former?.value ?? null
     if (value !== null) {
-      const entry = JSON.parse(value) as object
+      const entry = parseEntry(value) ?? (JSON.parse(value) as object)
       // Without `afterwards`, the undone limits would return when the former ones expire.
       return this.set('expires' in entry ? { afterwards: [], ...entry } : entry, about)
     }

@@ -73,7 +73,21 @@ export function parseEntry(value: string | null | undefined): LimitEntry | undef
   if (typeof entry !== 'object' || entry === null) return undefined
   const { rule, name, tier, key = '', afterwards = [] } = entry as Readonly<Record<string, unknown>>
   const isKnown = typeof (rule ?? name ?? tier) === 'string' && typeof key === 'string'
-  return isKnown && Array.isArray(afterwards) ? (entry as LimitEntry) : undefined
+  if (!isKnown || !Array.isArray(afterwards)) return undefined
+  return (name === undefined ? entry : withoutDeletedSettings(entry)) as LimitEntry
+}
+
+/**
+ * Rules that releases up to 0.8.0 have stored can have two more settings. With them, the rule would be
+ * invalid and limit nothing. The stored text stays as it is, because nodes compare it.
+ */
+function withoutDeletedSettings(rule: object): object {
+  const {
+    decided_by: _by,
+    partition_weights: _weights,
+    ...others
+  } = rule as Record<string, unknown>
+  return others
 }
 
 /** Equal limits of a key have equal texts, whatever the order of their properties was. */
