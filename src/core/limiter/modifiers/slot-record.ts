@@ -11,7 +11,7 @@ import { highestCounts, RisingValue, raiseOwnCount, VALUE_MAX } from './rising-v
  * which they were granted. The table of `SLOTS_RULE` has four keys for it, all with the same owner:
  *
  * - The key itself has the latest slot that was ever granted, in milliseconds since the start of
- *   the slice. It never falls. Snapshots of release 0.3.0 have only this one.
+ *   the slice. It never falls. A node can have only this one, because a delta may end after it.
  * - Three keys that are derived from it have the time, the interval and the burst. They can fall:
  *   see `rising-values.ts`.
  */

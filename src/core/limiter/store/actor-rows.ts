@@ -38,7 +38,10 @@ export function initialiseRow({ table, actors }: Rows, row: number, actor: numbe
   return row
 }
 
-/** Release 0.3.0 has no actors for debts. A second row of the same process contains one. */
+/**
+ * Release 0.3.0 has no actors for debts. A second row of the same process contains one. Such an actor
+ * cannot be renamed when a file is read: peers would send the row under its former name, and both would count.
+ */
 function continuesPenalty({ table, actors }: Rows, key: number, row: number): boolean {
   const actor = actors.get(table.actor(row))
   for (let other = key; other !== NO_ROW && !actor.credit; other = table.next(other)) {
