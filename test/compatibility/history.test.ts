@@ -39,3 +39,12 @@ describe.each(releasesSince('0.3.0'))('with the files of release %s', (release) 
     expect(answers[at]).toMatchObject(released[at] as object)
   })
 })
+
+test.each(releasesSince('0.8.0'))(
+  'a failure that release %s has stored names the node that has seen it',
+  async (release) => {
+    const [events] = await readHistory(samplesOf(release).pathOf(''))
+    const failure = { text: 'lost has failed', seenBy: expect.stringMatching(/^(first|other)$/) }
+    expect(storedEvents(events)).toContainEqual(expect.objectContaining(failure))
+  },
+)

@@ -392,6 +392,34 @@ function withFairnessAndLevels(message: Message): Message {
 /** The place of the report of weights is empty. */
 const ONLY_REFUSED_KEYS = withFairnessAndLevels(LEAN_MESSAGES[0] as Message)
 
+/** The fields that release 0.8.0 adds. */
+function withObjectionsAndSeats(message: Message): Message {
+  switch (message.type) {
+    case 'membership-sync':
+      return { ...message, objection: { reason: 'clock', aheadMs: 341 } }
+    case 'settings':
+      return { ...message, release: '0.8.0' }
+    case 'overshoot-sync':
+      return { ...message, hasSeat: true, hasMadeRoom: false }
+    default:
+      return message
+  }
+}
+
+/** The places of the absences and of the lists of keys are empty. */
+const ONLY_OBJECTION_AND_SEAT: readonly Message[] = [
+  { type: 'membership-sync', view: 342, members: [], objection: { reason: 'full' } },
+  {
+    ...LISTED_SYNC,
+    busyKeys: [],
+    rumours: [],
+    histories: [],
+    usedUpKeys: [],
+    hasSeat: false,
+    hasMadeRoom: true,
+  },
+]
+
 /** The messages of a release, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
@@ -412,8 +440,11 @@ export function messagesOf(release: string): {
   const withOvershoot = [...withFleets.map(withDoubtsAndEndedPeriods), OVERSHOOT_SYNC]
   const withStages = [...withHandOver, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER]
   if (release === '0.6.0') return { full: withOvershoot, lean: withStages }
+  const withFairness = withOvershoot.map(withFairnessAndLevels)
+  const withExtents = [...withStages, ...LATER_EXTENTS, ONLY_REFUSED_KEYS]
+  if (release === '0.7.0') return { full: withFairness, lean: withExtents }
   return {
-    full: withOvershoot.map(withFairnessAndLevels),
-    lean: [...withStages, ...LATER_EXTENTS, ONLY_REFUSED_KEYS],
+    full: withFairness.map(withObjectionsAndSeats),
+    lean: [...withExtents, ...ONLY_OBJECTION_AND_SEAT],
   }
 }

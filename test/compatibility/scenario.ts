@@ -249,6 +249,43 @@ export const FLEET_USE = [
   { rule: 'per-node', key: 'alice', cost: 15 },
 ] as const
 
+/** Rules with `decided_by: local` and `partition_weights`, whose limits are long enough for a snapshot. */
+export const LOCAL_RULES = `version: 1
+rules:
+  - { name: local-bucket, limits: [{ rate: 1000/d }], decided_by: local }
+  - { name: local-long, limits: [{ rate: 1000/30d }], decided_by: local }
+  - { name: local-changed, limits: [{ rate: 1000/30d }], decided_by: local }
+  - { name: weighted, limits: [{ rate: 1000/month }], on_partition: share, partition_weights: demand }
+overrides:
+  - { rule: local-long, key: vip, limits: [{ rate: 2000/30d }] }
+`
+/** Set at run time. */
+export const LOCAL_LIMITS = [
+  { rule: 'local-changed', limits: [{ rate: '3000/30d' }] },
+  { rule: 'weighted', key: 'vip', limits: [{ rate: '4000/month' }] },
+  { name: 'set-local', limits: [{ rate: '5000/30d' }], decided_by: 'local' },
+  {
+    name: 'set-weighted',
+    limits: [{ rate: '6000/month' }],
+    on_partition: 'share',
+    partition_weights: 'demand',
+  },
+] as const
+export const LOCAL_ROLLOUTS = [
+  { rule: 'set-weighted', limits: [{ rate: '7000/month' }], observe: '1h' },
+] as const
+/** Each of two nodes admits these checks. */
+export const LOCAL_USE = [
+  { rule: 'local-bucket', key: 'alice', cost: 21 },
+  { rule: 'local-long', key: 'alice', cost: 22 },
+  { rule: 'local-long', key: 'vip', cost: 23 },
+  { rule: 'local-changed', key: 'alice', cost: 24 },
+  { rule: 'weighted', key: 'alice', cost: 25 },
+  { rule: 'weighted', key: 'vip', cost: 26 },
+  { rule: 'set-local', key: 'alice', cost: 27 },
+  { rule: 'set-weighted', key: 'alice', cost: 28 },
+] as const
+
 /** Three days before the others, a node stores usage. Its minutes are later added up to hours. */
 export const EARLIER_MS = FIRST_MS - 3 * 86_400_000
 /** When `history.json` was read from the timeline and the usage files. */

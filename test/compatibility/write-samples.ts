@@ -1,10 +1,11 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
+import { startWeir, WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { backupOf, restore } from './backup-requests.ts'
 import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import { SENDER } from './first-messages.ts'
@@ -41,6 +42,10 @@ import {
   HASHED_LIMIT,
   KEYS,
   LIMIT_BESIDE_TIER,
+  LOCAL_LIMITS,
+  LOCAL_ROLLOUTS,
+  LOCAL_RULES,
+  LOCAL_USE,
   PREFERENCE_COUNT,
   RING_SIZES,
   ROLLOUT,
@@ -56,6 +61,8 @@ import { recordStoreCalls } from './store-calls.ts'
 
 /** By then two nodes have joined, and have copied each other's events. */
 const COPIES_MS = 12_000
+/** By then each of two nodes knows what the other has admitted or set. */
+const GOSSIP_MS = 5_000
 /** By then regions have allotments, and the usage of a minute is stored, also on a busy machine. */
 const QUESTIONS_MS = 50_000
 
@@ -63,7 +70,7 @@ const QUESTIONS_MS = 50_000
  * Writes samples of everything that a release freezes:
  *
  *     npm run build && npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.7.0
+ *     node dist/test/compatibility/write-samples.js 0.8.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -73,7 +80,7 @@ const QUESTIONS_MS = 50_000
  */
 const [release = ''] = process.argv.slice(2)
 if (!/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.7.0')
+  throw new Error('name the release, as in: write-samples.js 0.8.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -106,6 +113,8 @@ async function writeAll(): Promise<void> {
   await writeQuotas()
   await writeFleetCounts()
   await writeStores()
+  await writeLocalMode()
+  await writeFirstStart()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -359,9 +368,83 @@ async function writeStores(): Promise<void> {
   await write('store-snapshot.bin', await readFile(snapshotFile))
 }
 
+/** One of two nodes stores what both have admitted, and what operators have set, and writes a backup. */
+async function writeLocalMode(): Promise<void> {
+  await write('local-rules.yaml', LOCAL_RULES)
+  const files = { snapshotFile: join(scratch, 'local'), limitsFile: join(scratch, 'local.log') }
+  const offsetMs = SECOND_MS - Date.now()
+  const shared = {
+    rules: join(folder, 'local-rules.yaml'),
+    clock: { nowMs: () => Date.now() + offsetMs },
+  }
+  const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'] }
+  const node = await createNode({ ...shared, ...files, name: 'first', cluster })
+  const seeds = node.peerAddresses
+  const other = await createNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
+  await setTimeout(COPIES_MS)
+  for (const limit of LOCAL_LIMITS) await send(node, '/api/v1/rate-limits?author=ana', limit)
+  for (const rollout of LOCAL_ROLLOUTS) await send(node, '/api/v1/rollouts?author=ana', rollout)
+  await setTimeout(GOSSIP_MS)
+  for (const check of LOCAL_USE) {
+    for (const one of [node, other]) {
+      const decision = await one.check(check)
+      if (!('allowed' in decision && decision.allowed)) throw new Error(JSON.stringify(decision))
+    }
+  }
+  await setTimeout(GOSSIP_MS)
+  await write('local.backup', await backupOf(node))
+  await node.close()
+  await other.close()
+  await write('local-snapshot.bin', await readFile(files.snapshotFile))
+  await write('local-limits.log', await readFile(files.limitsFile))
+}
+
+/** Only the command writes this file. Its time is what counts, and Git does not keep that. */
+async function writeFirstStart(): Promise<void> {
+  const dataDir = join(scratch, 'data')
+  const ports = [
+    '--listen',
+    '127.0.0.1:0',
+    '--admin',
+    '127.0.0.1:0',
+    '--peer-listen',
+    '127.0.0.1:0',
+  ]
+  const rules = ['--rules', join(folder, 'rules.yaml')]
+  const words = [
+    'serve',
+    '--json',
+    ...rules,
+    ...ports,
+    '--data-dir',
+    dataDir,
+    '--start-wait-ms',
+    '1000',
+  ]
+  const { process: child } = await startWeir(words)
+  child.kill()
+  await once(child, 'exit')
+  await write('first-start', await readFile(join(dataDir, 'first-start')))
+}
+
+/** A node in a process of its own joins `node`, and is killed. Returns when `node` lists its failure. */
+async function loseNode(node: WeirNode, offsetMs: number): Promise<void> {
+  const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'], seeds: node.peerAddresses }
+  const options = JSON.stringify({ name: 'lost', rules: join(folder, 'rules.yaml'), cluster })
+  const program = `import { createNode } from '${new URL('frozen.js', import.meta.url)}'
+    await createNode({ ...${options}, clock: { nowMs: () => Date.now() + ${offsetMs} } })`
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', program])
+  const listed = async (text: string) => {
+    while (!(await node.admin.inject('/api/v1/events')).body.includes(text)) await setTimeout(500)
+  }
+  await listed('lost is running').finally(() => child.kill('SIGKILL'))
+  await listed('seenBy')
+}
+
 /**
  * A node stores its timeline and its usage on two days, the first time with texts of keys and then
- * with hashes. Each time it meets another node, and copies the events of that one.
+ * with hashes. Each time it meets another node, and copies the events of that one. The second
+ * time, both see a third node fail.
  */
 async function writeHistory(): Promise<void> {
   const files = {
@@ -383,6 +466,7 @@ async function writeHistory(): Promise<void> {
     const other = await createNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
     await send(node, '/api/v1/adaptive-limits', { rule: 'shop', order: 'freeze', for: '30m' })
     await setTimeout(COPIES_MS)
+    if (startMs === FIRST_MS) await loseNode(node, offsetMs)
     for (const cost of [30, 20, 20, 20]) await node.check({ rule: 'hourly', key: 'alice', cost })
     await node.check({ rule: 'hourly', key: 'größe', cost: 7 })
     await other.close()

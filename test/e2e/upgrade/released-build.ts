@@ -13,6 +13,7 @@ const COMMITS = {
   '0.5.0': '71a15bb94984ddcde0fb6dd986cd3b21d96c3846',
   '0.6.0': 'e39ee7a88e36ec83c9c7c0e4903f087aa35302ba',
   '0.7.0': 'fb6100c9dd6a389cfe868c8f1409fcb50bd8417a',
+  '0.8.0': '837789e0ac8a2dc918b54651c61611d9f1e12e6d',
 } as const
 
 export type Release = keyof typeof COMMITS
@@ -20,7 +21,7 @@ export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 
 /** The only release whose nodes run in one cluster with nodes of this build. */
-export const PREVIOUS_RELEASE: Release = '0.7.0'
+export const PREVIOUS_RELEASE: Release = '0.8.0'
 
 const COMMAND = 'dist/bin/main.js'
 
