@@ -1,12 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import type { ConnectionOptions } from 'node:tls'
 import { Agent, request } from 'undici'
-import { parseTokens } from '../base/options/bearer-token.ts'
 import { CommandError } from '../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../base/terminal/output.ts'
 import { printable } from '../base/terminal/printable.ts'
 import { readPem } from '../protocols/server/auth/pem.ts'
-import { readText } from '../protocols/server/auth/read-text.ts'
+import { readTokens } from '../protocols/server/auth/token-file.ts'
 import { PRIORITY_HEADER, type Priority } from '../rules/priority.ts'
 import { isObject, type ResponseHeaders } from '../sdk/client/answer.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../sdk/client/http/endpoint.ts'
@@ -197,13 +196,13 @@ async function loadAccess(access: AccessOptions): Promise<LoadedAccess> {
   ].map((path) => path && expandHome(path))
   try {
     const [tokens, ca, pinned, cert, key] = await Promise.all([
-      tokenFile && readText(tokenFile),
+      tokenFile && readTokens(tokenFile, `token file ${tokenFile}`),
       caFile && readPem('certificate authority', caFile, 'CERTIFICATE'),
       pinnedFile && readPem('certificate', pinnedFile, 'CERTIFICATE'),
       certFile && readPem('client certificate', certFile, 'CERTIFICATE'),
       keyFile && readPem('private key', keyFile, 'PRIVATE KEY'),
     ])
-    const [token] = tokens ? parseTokens(tokens, `token file ${tokenFile}`) : []
+    const [token] = tokens || []
     return {
       authorization: token === undefined ? {} : { authorization: `Bearer ${token.secret}` },
       ...(ca && { ca }),

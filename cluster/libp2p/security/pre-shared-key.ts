@@ -13,23 +13,21 @@ export function generatePreSharedKey(): Uint8Array {
 }
 
 /**
- * Returns the key in the content of a key file. Throws an error that describes the expected format,
+ * Returns the key in a key file, given as bytes and as text. Throws an error that describes the expected format,
  * and begins with `where`.
  *
  * All bytes of the file decide where keys are placed, also line breaks. Therefore a file in the
  * standard format is returned as it is, and others are converted to it.
  */
-export function toPreSharedKey(content: Buffer, where: string): Uint8Array {
+export function toPreSharedKey(content: Buffer, text: string, where: string): Uint8Array {
   const isStandard = PRE_SHARED_KEY_FORMAT.test(content.toString('latin1'))
-  const bytes = isStandard ? content : toStandardFormat(content)
+  const bytes = isStandard ? content : toStandardFormat(text)
   assertPreSharedKey(bytes, where)
   return bytes
 }
 
-/** Windows writes UTF-16, a byte-order mark and other line breaks. Some tools write capitals. */
-function toStandardFormat(bytes: Buffer): Buffer {
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe
-  const text = new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes)
+/** Windows writes other line breaks. Some tools write capitals. */
+function toStandardFormat(text: string): Buffer {
   const lines = text.replace(/\s*[\r\n]\s*/g, '\n').trimStart()
   return Buffer.from(lines.toLowerCase())
 }

@@ -1,9 +1,6 @@
-import { isUtf8 } from 'node:buffer'
 import { readFileSync, statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
-import { TextDecoder } from 'node:util'
-import { quote } from './diagnostic.ts'
-import { decodeWindows1252, encodingOf, withLineFeeds } from './text-encoding.ts'
+import { decodeText, SAVE_AS_UTF_8, TextError } from './text-encoding.ts'
 import {
   invalidDocument,
   parseYaml,
@@ -44,39 +41,24 @@ function decodeDocument(bytes: Buffer, origin?: YamlOrigin): YamlDocument {
 
 /** The text of a file, or a document with the error if it is not Unicode. */
 export function decodeYaml(bytes: Buffer): string | YamlDocument {
-  const encoding = encodingOf(bytes)
-  if (encoding === 'utf-8' && !isUtf8(bytes)) return legacyDocument(bytes)
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
+    return decodeText(bytes)
   } catch (error) {
-    return unreadableDocument(error)
+    if (!(error instanceof TextError)) throw error
+    const { line, column } = error
+    const message = `${error.message}: ${SAVE_AS_UTF_8}`
+    return invalidDocument({ path: [], line, column, code: 'file_unreadable', message })
   }
 }
 
-/** Names the first line that is not in UTF-8: it may be the only one, inserted by another editor. */
-function legacyDocument(bytes: Buffer): YamlDocument {
-  const lines = withLineFeeds(bytes.toString('latin1')).split('\n')
-  const index = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')))
-  const text = decodeWindows1252(Buffer.from(lines[index] ?? '', 'latin1')).trim()
-  const message = `not in UTF-8: ${quote(text)}: save the file as UTF-8`
-  return invalidDocument({
-    path: [],
-    line: index + 1,
-    column: 1,
-    code: 'file_unreadable',
-    message,
-  })
-}
-
-/** Fixes by the error code of the system or the decoder. */
+/** Fixes by the error code of the system. */
 const FIXES: Readonly<Record<string, string>> = {
   ENOENT: 'check the path',
   EISDIR: 'it is a folder, so give a file in it',
   EACCES: 'give the user of this process read permission',
-  ERR_ENCODING_INVALID_ENCODED_DATA: 'save it as UTF-8',
 }
 
-/** Throws the error again unless it comes from the system or the decoder. */
+/** Throws the error again unless it comes from the system. */
 export function unreadableDocument(error: unknown): YamlDocument {
   if (!(error instanceof Error && 'code' in error)) throw error
   const fix = FIXES[String(error.code)] ?? 'check that it is a readable file'

@@ -1,12 +1,10 @@
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { pipeline, type Readable } from 'node:stream'
-import { TextDecoder } from 'node:util'
 import { createGunzip } from 'node:zlib'
-import { BlockDecoder } from '../../base/byte-text.ts'
 import { compressionOf } from '../../base/compression.ts'
-import { encodingOf } from '../../base/documents/text-encoding.ts'
-import { splitLines } from './split-lines.ts'
+import { decodeBlocks } from '../../base/documents/text-encoding.ts'
+import { splitLines, type TextLine } from '../../base/documents/text-lines.ts'
 
 /** Longer lines are shortened, so that a file without line breaks does not fill the memory. */
 const LINE_CHARS_MAX = 262_144
@@ -17,33 +15,21 @@ export class LogFormatError extends Error {
 }
 
 /**
- * Reads the lines of a text file, in one list for each block of the file. Reads UTF-8, UTF-16 and
- * gzip, and removes a byte-order mark. `-` is the standard input.
+ * Reads the lines of a text file, also in gzip, in one list for each block of the file. `-` is the
+ * standard input. Bytes that are not UTF-8 stay different, so that they give the same keys as on a node.
  *
  * @throws LogFormatError, or the error of the system or the decompressor.
  */
-export function readLogLines(file: string): AsyncGenerator<readonly string[]> {
+export function readLogLines(file: string): AsyncGenerator<readonly TextLine[]> {
   return splitLines(readText(file), LINE_CHARS_MAX)
 }
 
-async function* readText(file: string): AsyncGenerator<string> {
-  let decoder: Pick<BlockDecoder, 'decode'> | undefined
-  let isStart = true
-  for await (const bytes of await openDecompressed(file)) {
-    decoder ??= decoderFor(encodingOf(bytes))
-    // A log that was emptied while a program writes to it begins with zeros.
-    const text = decoder.decode(bytes).replaceAll('\0', '')
-    yield isStart ? text.replace(/^\ufeff/, '') : text
-    isStart &&= text === ''
-  }
-  yield decoder?.decode().replaceAll('\0', '') ?? ''
-}
+/** A log has runs of zeros if it was emptied while a program wrote to it, or after a crash. */
+const HOLE = /^\0+|\0{4,}|\0+$/g
 
-/** Bytes that are not UTF-8 stay different, so that they give the same keys as on a node. */
-function decoderFor(encoding: string): Pick<BlockDecoder, 'decode'> {
-  if (encoding === 'utf-8') return new BlockDecoder()
-  const decoder = new TextDecoder(encoding)
-  return { decode: (block) => decoder.decode(block, { stream: true }) }
+async function* readText(file: string): AsyncGenerator<string> {
+  for await (const text of decodeBlocks(await openDecompressed(file)))
+    yield text.includes('\0') ? text.replace(HOLE, '') : text
 }
 
 async function openDecompressed(file: string): Promise<AsyncIterable<Uint8Array>> {

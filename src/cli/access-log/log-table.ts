@@ -1,4 +1,5 @@
-import { delimiterOf, parseCells } from '../../control/managed/files/csv-record.ts'
+import { hasRawBytes } from '../../base/byte-text.ts'
+import { cellsOfLine, delimiterOf } from '../../control/managed/files/csv-record.ts'
 import type { LoggedRequest } from './logged-request.ts'
 import { NamedValues } from './named-values.ts'
 
@@ -25,8 +26,8 @@ export class LogTable {
   /** Returns whether the line describes the file, or is an empty row. */
   readDirective(line: string): boolean {
     if (W3C_FIELDS.test(line)) {
-      this.#split = (text) => text.trim().split(text.includes('\t') ? '\t' : / +/)
-      this.#names = this.#split(line.replace(W3C_FIELDS, ''))
+      this.#names = splitUnquoted(line.replace(W3C_FIELDS, ''))
+      this.#split = (text) => splitW3c(text, this.#names.length)
       return true
     }
     return W3C_DIRECTIVE.test(line) || SEPARATOR_LINE.test(line) || EMPTY_ROW.test(line)
@@ -36,9 +37,9 @@ export class LogTable {
   readHeading(line: string): boolean {
     if (!MAY_BE_HEADING.test(line)) return false
     const delimiter = delimiterOf(line)
-    const names = parseCells(line, delimiter)
+    const names = splitCells(line, delimiter)
     if (names.length < 2 || !NamedValues.canDescribeRequest(names)) return false
-    this.#split = (text) => parseCells(text, delimiter)
+    this.#split = (text) => splitCells(text, delimiter)
     this.#names = names
     return true
   }
@@ -55,4 +56,27 @@ export class LogTable {
     for (const [index, name] of this.#names.entries()) values.add(name, cells[index] ?? '')
     return values.toRequest() ?? values.innerRequest(parseLine)
   }
+}
+
+/**
+ * The format puts quotes around values with spaces, such as `"a=1; b=2"`. IIS and CloudFront escape
+ * the spaces instead, and write quotes as they are.
+ */
+function splitW3c(line: string, columns: number): readonly string[] {
+  if (!line.includes('"')) return splitUnquoted(line)
+  const cells = splitCells(line.trim(), line.includes('\t') ? '\t' : ' ')
+  // Several spaces can separate two values.
+  const values = cells.length > columns ? cells.filter((cell) => cell !== '') : cells
+  return values.length === columns ? values : splitUnquoted(line)
+}
+
+function splitUnquoted(line: string): readonly string[] {
+  return line.trim().split(line.includes('\t') ? '\t' : / +/)
+}
+
+/** The parser would replace raw bytes, so they pass it as characters for private use. */
+function splitCells(line: string, delimiter: string): readonly string[] {
+  if (!hasRawBytes(line)) return cellsOfLine(line, delimiter)
+  const cells = cellsOfLine(line.replace(/[\udc80-\udcff]/gu, '\udbff$&'), delimiter)
+  return cells.map((cell) => cell.replaceAll('\udbff', ''))
 }

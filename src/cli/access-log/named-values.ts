@@ -136,8 +136,9 @@ export function plainName(name: string): string {
   return name.toLowerCase().replaceAll(/[^a-z0-9]/g, '')
 }
 
-/** CloudFront writes spaces as `%20`, and IIS as `+`. */
+/** CloudFront writes spaces as `%20`, and IIS as `+`. Others put quotes around the value. */
 function unescapeSpaces(text: string): string {
+  if (text.includes(' ')) return text
   if (!text.includes('%20')) return text.replaceAll(/\+(\+?)/g, ' $1')
   try {
     return decodeURIComponent(text)

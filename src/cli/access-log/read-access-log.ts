@@ -1,4 +1,5 @@
 import { quote } from '../../base/documents/diagnostic.ts'
+import { SAVE_AS_UTF_8, ZERO_FAULT } from '../../base/documents/text-encoding.ts'
 import { CommandError } from '../../base/terminal/exit-code.ts'
 import { LogFormatError, readLogLines } from './log-file.ts'
 import type { LoggedRequest } from './logged-request.ts'
@@ -12,6 +13,7 @@ const TITLE_LINES_MAX = 10
 /** Several requests can follow in the same line, as in `{"records":[{"time":...`. */
 const LIST_START = /^\s*(?:\{\s*"\w+"\s*:\s*)*\[\s*\{/
 
+const ZERO_ADVICE = `${ZERO_FAULT}: ${SAVE_AS_UTF_8}`
 const ROW_ADVICE =
   'has no request, and neither has any other row: a row needs one cell for each column, a method, a path, and a time with seconds such as 2026-12-21 12:00:05 or 21.12.2026 12:00:05'
 
@@ -52,14 +54,13 @@ export async function readAccessLog(file: string): Promise<AccessLog> {
   const sorter = new TimeSorter<LoggedRequest>()
   const parser = new LogParser()
   const examples: string[] = []
-  let lineNumber = 0
   let count = 0
   let requests = 0
   for await (const lines of readLogLines(file)) {
-    for (const line of lines) {
-      lineNumber++
+    for (const { number: lineNumber, text: line } of lines) {
       if (line.trim() === '') continue
-      const request = parser.parse(line)
+      const hasZeros = line.includes('\0')
+      const request = hasZeros ? undefined : parser.parse(line)
       if (request === 'heading' && requests === 0 && count <= TITLE_LINES_MAX) {
         count = 0
         examples.length = 0
@@ -76,12 +77,13 @@ export async function readAccessLog(file: string): Promise<AccessLog> {
           `${file}:${lineNumber} begins a list in JSON: format the file with "jq ." first, and use the result`,
         )
       }
-      if (examples.length < EXAMPLES_MAX) {
-        examples.push(`${file}:${lineNumber} ${quote(line)}`)
-      }
+      if (examples.length >= EXAMPLES_MAX) continue
+      examples.push(`${file}:${lineNumber} ${hasZeros ? ZERO_ADVICE : quote(line)}`)
     }
   }
   if (requests === 0 && count > 0) {
+    const withZeros = examples.find((example) => example.endsWith(ZERO_ADVICE))
+    if (withZeros !== undefined) throw new LogFormatError(withZeros)
     if (parser.hasTable) throw new LogFormatError(`${examples[0]} ${ROW_ADVICE}`)
     throw new LogFormatError(
       `${examples[0]} is not a line of an access log, and neither is any other: use a log in the combined format of nginx and Apache, in JSON, or of HAProxy or an AWS load balancer`,

@@ -3,7 +3,7 @@ import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { splitLines } from './split-lines.ts'
+import { splitLines } from '../../base/documents/text-lines.ts'
 
 /** Number of items in memory, and the length of the lines that they come from. */
 const BATCH_ITEMS_MAX = 1_000
@@ -138,8 +138,8 @@ class RecordFile<Item> {
   }
 
   async *read(): AsyncGenerator<Item> {
-    for await (const lines of splitLines(this.#blocks(), Number.POSITIVE_INFINITY)) {
-      for (const line of lines) if (line !== '') yield JSON.parse(line)
+    for await (const lines of splitLines(this.#blocks())) {
+      for (const { text } of lines) yield JSON.parse(text)
     }
   }
 

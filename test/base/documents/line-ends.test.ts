@@ -39,7 +39,7 @@ describe.for([
   test('the error about an encoding names the line', async () => {
     const path = write('latin.yaml', Buffer.from(convert('a: 1\nb: ü\nc: 3\n'), 'latin1'))
     expect((await readYamlFile(path)).errors).toMatchObject([
-      { line: 2, message: expect.stringContaining('"b: ü"') },
+      { line: 2, column: 4, message: expect.stringContaining('not UTF-8') },
     ])
   })
 

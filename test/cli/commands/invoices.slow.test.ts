@@ -40,7 +40,9 @@ test.each([
     `\ufeffsep=;\r\nPlan;Key;Since;\r\npro; müller ;${SINCE};\r\n;;;\r\n`,
   ],
   ['tabs in UTF-16', Buffer.from(`\ufeffkey\tplan\tsince\r\nmüller\tpro\t${SINCE}\r\n`, 'utf16le')],
-  ['Windows-1252', Buffer.from(`key,plan,since\rmüller,pro,${SINCE}\r`, 'latin1')],
+  ['the line ends of old Macs', `key,plan,since\rmüller,pro,${SINCE}\r`],
+  ['a quote in a cell', `key,name,plan,since\nmüller,Monitor 27" Ltd,pro,${SINCE}\n`],
+  ['two lines in its heading', `"Postal\naddress";key;plan;since\nA, B;müller;pro;${SINCE}\n`],
   [
     'other columns',
     `key,Postal address,plan,since\n"müller","1, ""A""\n${'B'.repeat(5_000)}",pro,${SINCE}\n`,
@@ -94,7 +96,10 @@ test.each([
   ['key\n"a\nb', 'line 2: a quote is not closed'],
   ['key\n1.23457E+15', 'line 2: a spreadsheet has shortened'],
   ['key,limits\na,[', 'line 2: the limits are not valid'],
-  ['PK\x03\x04', 'save the workbook as CSV'],
+  ['PK\x03\x04', 'workbook of a spreadsheet: save it as CSV'],
+  [Buffer.from('key\na\nmüller', 'latin1'), 'line 3: "m?ller" has bytes that are not UTF-8: save'],
+  [Buffer.from('acme\nglobex', 'utf16le'), 'line 1: "a?c?m?e?" has a zero byte'],
+  [Buffer.from('acme\ng\0l\0o\0'), 'line 2: "g?l?o?" has a zero byte'],
   [`key,since\na,${SINCE}\n\nb,31.01.2026`, 'line 4: {descriptor.since}'],
 ])('writes nothing for %j', async (list, error) => {
   expect(await invoices(list)).toEqual({

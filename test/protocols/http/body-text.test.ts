@@ -27,27 +27,39 @@ describe('the text of a body', () => {
     ['declared UTF-8', Buffer.from(text), 'application/json;charset="UTF-8"'],
     ['UTF-8 with a byte-order mark', Buffer.from(`\ufeff${text}`), JSON_TYPE],
     ['UTF-8 with a byte-order mark', Buffer.from(`\ufeff${text}`), `${JSON_TYPE};charset=latin1`],
-    ['UTF-16', utf16, JSON_TYPE],
+    ['declared UTF-16', utf16, `${JSON_TYPE}; charset=utf-16le`],
     ['UTF-16 with a byte-order mark', Buffer.from(`\ufeff${text}`, 'utf16le'), JSON_TYPE],
-    ['UTF-16, big-endian', Buffer.from(utf16).swap16(), 'application/json; charset=utf-16'],
+    [
+      'UTF-16, big-endian',
+      Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+      'application/json; charset=utf-16',
+    ],
     ['Latin-1', Buffer.from(text, 'latin1'), 'application/json; charset=iso-8859-1'],
-    ['undeclared Latin-1', Buffer.from(text, 'latin1'), JSON_TYPE],
   ])('is read in %s', async (_charset, bytes, type) => {
     expect(await keyOf(bytes, type)).toBe('zoë')
   })
 
-  test.each([JSON_TYPE, 'application/json; charset=windows-1252'])(
-    'can have a euro sign in Windows-1252: %s',
-    async (type) => {
-      const bytes = Buffer.from(text.replace('zoë', '5\x80'), 'latin1')
-      expect(await keyOf(bytes, type)).toBe('5€')
-    },
-  )
+  test('can have a euro sign in declared Windows-1252', async () => {
+    const bytes = Buffer.from(text.replace('zoë', '5\x80'), 'latin1')
+    expect(await keyOf(bytes, 'application/json; charset=windows-1252')).toBe('5€')
+  })
+
+  test('can have the replacement character, which clients send for half an emoji', async () => {
+    expect(await keyOf(Buffer.from(text.replace('ë', '\ufffd')))).toBe('zo\ufffd')
+  })
+
+  test.each([
+    ['Latin-1', Buffer.from(text, 'latin1'), 'column 29 has bytes that are not UTF-8'],
+    ['UTF-16', Buffer.from('{"key":"a"}', 'utf16le'), 'column 2 has a zero byte, like UTF-16'],
+    ['UTF-16, big-endian', Buffer.from(utf16).swap16(), 'column 1 has a zero byte, like UTF-16'],
+  ])('is not guessed to be %s', async (_charset, bytes, fault) => {
+    for (const type of [JSON_TYPE, `${JSON_TYPE}; charset=utf-8`])
+      expect(await keyOf(bytes, type)).toMatch(new RegExp(`^400 .*${fault}.*: send it in UTF-8`))
+  })
 
   test('must have a known charset, and be valid', async () => {
     const type = 'application/json; charset=klingon'
-    expect(await keyOf(Buffer.from(text, 'latin1'), type)).toMatch(/^415 .*klingon/)
-    expect(await keyOf(Buffer.from(text), type)).toBe('zoë')
+    expect(await keyOf(Buffer.from(text), type)).toMatch(/^415 .*klingon/)
     expect(await keyOf(Buffer.from([0x80]), 'application/json; charset=shift_jis')).toMatch(/^400 /)
   })
 

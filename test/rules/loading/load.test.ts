@@ -243,7 +243,7 @@ describe('a rules file on disk', () => {
       await expect(loadRules(path)).rejects.toThrow(RulesError)
       await expect(loadRules(path)).rejects.toThrow(`${path} cannot be read: `)
     }
-    await expect(loadRules(bytes)).rejects.toThrow(`${bytes}:1:1 not in UTF-8: `)
+    await expect(loadRules(bytes)).rejects.toThrow(`${bytes}:1:2 has bytes that are not UTF-8: `)
     await expect(loadRules(long)).rejects.toThrow(`${long}:1:1 has ${YAML_BYTES_MAX + 1} bytes`)
   })
 })

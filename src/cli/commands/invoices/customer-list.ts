@@ -1,19 +1,20 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { CommandError } from '../../../base/terminal/exit-code.ts'
 import {
+  cellsOfLine,
   cellValue,
-  delimiterOf,
-  hasSingleQuote,
-  parseCells,
   SHORTENED_NUMBER,
 } from '../../../control/managed/files/csv-record.ts'
-import { LINE_LENGTH_MAX, readLines } from '../../../control/managed/files/text-lines.ts'
+import {
+  type CsvRecord,
+  findBinaryError,
+  RecordReader,
+  readLines,
+} from '../../../control/managed/files/record-reader.ts'
 import type { LimitsInput } from '../../../rules/limits-input.ts'
 import { parseLimits } from '../../command-options.ts'
 
 const CUSTOMERS_MAX = 1_000_000
-/** Workbooks and compressed files have such characters in their first line. */
-const BINARY = /[^\P{Cc}\t\r\n\u0080-\u009f]/u
 
 export interface Customer {
   /** Begins at 1. */
@@ -24,32 +25,34 @@ export interface Customer {
 }
 
 interface Heading {
-  readonly delimiter: string
   readonly columns: readonly string[]
   readonly keyIndex: number
 }
 
-const ONLY_KEYS: Heading = { delimiter: ',', columns: ['key'], keyIndex: 0 }
-
-type Warn = (warning: string) => void
+const ONLY_KEYS: Heading = { columns: ['key'], keyIndex: 0 }
 
 /** Reads one key from each line, or the rows of a spreadsheet below a heading. Throws `CommandError`. */
 export async function readCustomers(
   chunks: AsyncIterable<Uint8Array>,
   keyColumn: string | undefined,
-  warn: Warn,
+  warn: (warning: string) => void,
 ): Promise<Customer[]> {
   const customers = new Map<string, Customer>()
   const firstLines = new Map<string, number>()
   let heading: Heading | undefined
-  for await (const { line, text } of readRecords(chunks, warn)) {
-    // Spreadsheets keep rows whose cells were deleted, and some name their delimiter first.
-    if (/^(?:[\s,;]*|sep=.)$/i.test(text)) continue
+  const reader = new RecordReader()
+  for await (const record of readRecords(chunks, reader)) {
+    const { line, text } = record
+    // Spreadsheets keep rows whose cells were deleted, also in a list without a heading.
+    if (/^[\s,;]*$/.test(text)) continue
+    let { cells } = record
     if (heading === undefined) {
-      heading = readHeading(text, keyColumn, line)
+      heading = readHeading(record, keyColumn, reader.delimiter)
       if (heading !== ONLY_KEYS) continue
+      reader.delimiter = ','
+      cells = cellsOfLine(text, reader.delimiter)
     }
-    const customer = readCustomer(text, heading, line)
+    const customer = readCustomer(cells, heading, line)
     const { key, descriptors, limits } = customer
     const id = JSON.stringify([key, descriptors, limits])
     const first = firstLines.get(key)
@@ -69,36 +72,26 @@ export async function readCustomers(
   return [...customers.values()]
 }
 
-/** A record continues on the next line while a quote is open. */
-async function* readRecords(chunks: AsyncIterable<Uint8Array>, warn: Warn) {
-  let [line, first, open, hasWarned] = [0, 0, '', false]
+async function* readRecords(chunks: AsyncIterable<Uint8Array>, reader: RecordReader) {
   for await (const lines of readLines(chunks)) {
-    for (const { text, end, isLegacy } of lines) {
-      line += 1
-      if (open === '') first = line
-      if (line === 1 && BINARY.test(text))
-        throw lineError(line, 'the file is not text: unpack it, or save the workbook as CSV')
-      if (open.length + text.length > LINE_LENGTH_MAX)
-        throw lineError(
-          first,
-          `it has more than ${LINE_LENGTH_MAX} characters, or a quote is not closed`,
-        )
-      if (isLegacy && !hasWarned)
-        warn(
-          `line ${line}: warning: it is read as Windows-1252: if ${quote(text)} has wrong letters, save the file as UTF-8`,
-        )
-      hasWarned ||= isLegacy
-      const isClosed = hasSingleQuote(text) === (open !== '')
-      if (isClosed) yield { line: first, text: open + text }
-      open = isClosed ? '' : open + text + end
+    for (const line of lines) {
+      const binaryError = findBinaryError(line)
+      if (binaryError !== undefined) throw lineError(line.number, binaryError)
+      const record = reader.read(line)
+      if (record === undefined) continue
+      if ('error' in record) throw lineError(record.line, record.error)
+      yield record
     }
   }
-  if (open !== '') throw lineError(first, 'a quote is not closed: add it')
+  const unclosed = reader.end()
+  if (unclosed !== undefined) throw lineError(unclosed.line, unclosed.error)
 }
 
-function readHeading(text: string, keyColumn: string | undefined, line: number): Heading {
-  const delimiter = delimiterOf(text)
-  const columns = parseCells(text, delimiter)
+function readHeading(
+  { line, cells: columns }: CsvRecord,
+  keyColumn: string | undefined,
+  delimiter: string | undefined,
+): Heading {
   const names = columns.map((column) => column.toLowerCase())
   const wanted = keyColumn ?? 'key'
   const keyIndex = names.indexOf(wanted.toLowerCase())
@@ -113,15 +106,14 @@ function readHeading(text: string, keyColumn: string | undefined, line: number):
   const repeated = names.find((name, at) => name !== '' && names.indexOf(name) < at)
   if (repeated !== undefined)
     throw lineError(line, `two columns are named ${quote(repeated)}: remove one`)
-  return { delimiter, columns, keyIndex }
+  return { columns, keyIndex }
 }
 
 function readCustomer(
-  text: string,
-  { delimiter, columns, keyIndex }: Heading,
+  cells: readonly string[],
+  { columns, keyIndex }: Heading,
   line: number,
 ): Customer {
-  const cells = parseCells(text, delimiter)
   const key = cells[keyIndex] ?? ''
   if (key === '') throw lineError(line, 'the key is empty: enter it, or remove the row')
   if (SHORTENED_NUMBER.test(key))

@@ -1,10 +1,11 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { Readable } from 'node:stream'
+import { decodeBlocks } from '../../../base/documents/text-encoding.ts'
+import { splitLines } from '../../../base/documents/text-lines.ts'
 import { countText } from '../../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
-import { readLines } from '../../../control/managed/files/text-lines.ts'
 import type { ImportProgress } from '../../../control/managed/imports/limit-import.ts'
 import { expandHome } from '../../expand-home.ts'
 import { type AdminCommandOptions, fieldErrorText } from '../../node-client.ts'
@@ -120,7 +121,7 @@ async function send(
   const query = changeQuery({ ...options, waitAll: false })
   let last: Progress = { lines: 0, stored: 0, unchanged: 0, invalid: 0, unreplicated: 0 }
   const readProgress = async (body: Readable) => {
-    for await (const lines of readLines(body)) {
+    for await (const lines of splitLines(decodeBlocks(body))) {
       for (const { text } of lines) {
         const event = JSON.parse(text) as Progress | LineProblems
         if ('lines' in event) last = event

@@ -1,49 +1,38 @@
+import { CsvError, parse } from 'csv-parse/sync'
+
 /** Cells of spreadsheets (RFC 4180). */
 
 const QUOTE = '"'
 const DELIMITERS = [',', ';', '\t', '|']
 
-/** Whether a line has a quote without a partner: a quoted cell begins or ends on another line. */
-export function hasSingleQuote(line: string): boolean {
-  let isSingle = false
-  for (let at = line.indexOf(QUOTE); at >= 0; at = line.indexOf(QUOTE, at + 1)) {
-    isSingle = !isSingle
+/**
+ * Reads the cells of one record. Spaces around a cell count only inside of quotes. A quote within a
+ * cell is an ordinary character, as in `Monitor 27" Ltd`.
+ *
+ * Returns `unclosed` if a quoted cell has no end, and `misquoted` if it continues after its end.
+ */
+export function parseCells(text: string, delimiter: string): string[] | 'unclosed' | 'misquoted' {
+  // A call of the parser takes 20 µs, which is as long as the rest of an import needs for a row.
+  if (!text.includes(QUOTE)) return text.split(delimiter).map((cell) => cell.trim())
+  try {
+    return parse(text, { delimiter, trim: true, relax_quotes: true })[0] ?? []
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error
+    return error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'unclosed' : 'misquoted'
   }
-  return isSingle
+}
+
+/** The cells of a line whose last cell may continue on the next one. None if it is misquoted. */
+export function cellsOfLine(line: string, delimiter: string): string[] {
+  const first = parseCells(line, delimiter)
+  const cells = first === 'unclosed' ? parseCells(line + QUOTE, delimiter) : first
+  return typeof cells === 'string' ? [] : cells
 }
 
 /** The delimiter that separates most names of a heading. */
 export function delimiterOf(heading: string): string {
-  const [delimiter = ','] = DELIMITERS.toSorted(
-    (a, b) => parseCells(heading, b).length - parseCells(heading, a).length,
-  )
-  return delimiter
-}
-
-/** Reads the cells of a record. Spaces around a cell count only inside of quotes. */
-export function parseCells(text: string, delimiter: string): string[] {
-  if (!text.includes(QUOTE)) return text.split(delimiter).map((cell) => cell.trim())
-  const cells: string[] = []
-  for (let at = 0; at <= text.length; ) {
-    const quote = text.indexOf(QUOTE, at)
-    const before = text.slice(at, Math.max(at, quote))
-    // A tab can be a delimiter.
-    const isQuoted = quote >= 0 && !before.includes(delimiter) && before.trim() === ''
-    const cell = isQuoted ? quotedCell(text, quote + 1) : { value: undefined, end: at }
-    const next = text.indexOf(delimiter, cell.end)
-    const end = next < 0 ? text.length : next
-    cells.push(cell.value ?? text.slice(at, end).trim())
-    at = end + 1
-  }
-  return cells
-}
-
-/** `start`: the position after the first quote. A quote in the cell is written twice. */
-function quotedCell(text: string, start: number): { readonly value: string; readonly end: number } {
-  let end = text.indexOf(QUOTE, start)
-  while (end >= 0 && text[end + 1] === QUOTE) end = text.indexOf(QUOTE, end + 2)
-  if (end < 0) end = text.length
-  return { value: text.slice(start, end).replaceAll('""', QUOTE), end: end + 1 }
+  const counts = DELIMITERS.map((delimiter) => cellsOfLine(heading, delimiter).length)
+  return DELIMITERS[counts.indexOf(Math.max(...counts))] as string
 }
 
 /** A number that a spreadsheet has shortened to its first digits: `1.23457E+15` */

@@ -1,8 +1,14 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { suggestion } from '../../../base/documents/suggestion.ts'
-import { delimiterOf, hasSingleQuote, parseCells } from './csv-record.ts'
+import type { TextLine } from '../../../base/documents/text-lines.ts'
 import { COLUMNS, findRowError, findRowWarning, parseRow } from './limit-row.ts'
-import { LINE_LENGTH_MAX, readLines, type TextLine } from './text-lines.ts'
+import {
+  type CsvRecord,
+  findBinaryError,
+  findLineError,
+  RecordReader,
+  readLines,
+} from './record-reader.ts'
 
 /** The limits of one line, not validated. */
 export interface FileItem {
@@ -21,14 +27,10 @@ export class LimitFileError extends Error {
 }
 
 /** Other names that columns often have. */
-const COLUMN_NAMES: Readonly<Record<string, string>> = { rate: 'limits', limit: 'limits' }
-
-/** Files that are neither CSV nor JSON lines, by their first characters, and what to do. */
-const OTHER_FORMATS: readonly (readonly [start: string, advice: string])[] = [
-  ['[', 'a JSON list: write one object in each line, without [ ]'],
-  ['PK\x03\x04', 'a workbook of a spreadsheet: save it as CSV'],
-  ['\x1f‹', 'compressed with gzip: unpack it first'],
-]
+const COLUMN_NAMES = new Map([
+  ['rate', 'limits'],
+  ['limit', 'limits'],
+])
 
 /** Lines of a group, which is read at once. */
 const GROUP_LINES = 100
@@ -51,101 +53,64 @@ export async function* readLimitFile(
   yield reader.end()
 }
 
-/** The beginning of a record, which is not read again with each further line. */
-interface OpenRecord {
-  readonly line: number
-  readonly parts: string[]
-  /** The total length of `parts`. */
-  readonly length: number
-}
-
 class LimitFileReader {
-  #line = 0
-  #format: 'json' | { readonly delimiter: string; readonly columns: readonly string[] } | undefined
-  #delimiter: string | undefined
-  /** The beginning of a record whose quoted cell continues on the next line. */
-  #open: OpenRecord | undefined
-  #hasLegacyLines = false
+  readonly #records = new RecordReader()
+  #format: 'json' | 'csv' | undefined
+  #columns: readonly string[] | undefined
 
   read(lines: readonly TextLine[]): FileItem[] {
-    return lines.flatMap((line) => {
-      const item = this.#readLine(line)
-      if (item === undefined) return []
-      if (!line.isLegacy || this.#hasLegacyLines) return [item]
-      this.#hasLegacyLines = true
-      return [
-        {
-          ...item,
-          warning: `not in UTF-8, so it is read as Windows-1252: ${quote(line.text)}: if these are not the right letters, save the file as UTF-8`,
-        },
-      ]
-    })
+    return lines.flatMap((line) => this.#readLine(line) ?? [])
   }
 
   end(): FileItem[] {
-    if (this.#open === undefined) return []
-    return [{ line: this.#open.line, error: 'a quote is not closed: add it' }]
+    const unclosed = this.#records.end()
+    return unclosed === undefined ? [] : [unclosed]
   }
 
-  #readLine({ text, end }: TextLine): FileItem | undefined {
-    this.#line++
-    const open = this.#open
-    const { line, parts, length } = open ?? { line: this.#line, parts: [], length: 0 }
-    this.#open = undefined
-    if (length + text.length > LINE_LENGTH_MAX) {
-      const error = `the line is longer than ${LINE_LENGTH_MAX} characters, or a quote is not closed`
-      return { line, error }
-    }
-    if (open === undefined) {
-      if (text.trim() === '') return undefined
-      this.#format ??= text.trimStart().startsWith('{') ? 'json' : undefined
-      if (this.#format === 'json') return parseJson(line, text)
-    }
-    parts.push(text)
-    const isClosed = hasSingleQuote(text) === (open !== undefined)
-    if (isClosed) return this.#readRecord(line, parts.join(''))
-    parts.push(end)
-    this.#open = { line, parts, length: length + text.length + end.length }
+  #readLine(line: TextLine): FileItem | undefined {
+    this.#format ??= formatOf(line)
+    if (this.#format === 'json') return parseJson(line)
+    const record = this.#records.read(line)
+    if (record === undefined) return undefined
+    if (this.#columns !== undefined)
+      return 'error' in record ? record : toItem(record, this.#columns)
+    if ('error' in record) throw new LimitFileError(`line ${record.line}: ${record.error}`)
+    this.#columns = readHeading(record)
     return undefined
   }
+}
 
-  #readRecord(line: number, record: string): FileItem | undefined {
-    if (this.#format === undefined || this.#format === 'json') {
-      this.#readHeading(record)
-      return undefined
-    }
-    const { delimiter, columns } = this.#format
-    const cells = parseCells(record, delimiter)
-    // Spreadsheets keep rows whose cells were deleted.
-    if (cells.every((cell) => cell === '')) return undefined
-    const error = findRowError(cells, columns)
-    if (error !== undefined) return { line, error }
-    const warning = findRowWarning(cells, columns)
-    return { line, value: parseRow(cells, columns), ...(warning !== undefined && { warning }) }
-  }
+/** Undefined for an empty line. @throws LimitFileError */
+function formatOf(line: TextLine): 'json' | 'csv' | undefined {
+  const binaryError = findBinaryError(line)
+  if (binaryError !== undefined) throw new LimitFileError(binaryError)
+  const text = line.text.trim()
+  if (text === '') return undefined
+  // UTF-16 without a mark fails as a heading, with one error for all lines.
+  if (text[1] === '\0') return 'csv'
+  if (text.startsWith('['))
+    throw new LimitFileError('the file is a JSON list: write one object in each line, without [ ]')
+  return text.startsWith('{') ? 'json' : 'csv'
+}
 
-  #readHeading(record: string): void {
-    const format = OTHER_FORMATS.find(([start]) => record.startsWith(start))
-    if (format !== undefined) throw new LimitFileError(`the file is ${format[1]}`)
-    // Excel accepts and some programs write this line.
-    const [, delimiter] = /^sep=(.)$/i.exec(record) ?? []
-    if (delimiter !== undefined) {
-      this.#delimiter = delimiter
-      return
-    }
-    const used = this.#delimiter ?? delimiterOf(record)
-    const columns = parseCells(record, used).map((cell) => {
-      const name = cell.toLowerCase()
-      return COLUMN_NAMES[name] ?? name
-    })
-    if (columns.every((column) => column === '')) return
-    const problem = findHeadingError(columns)
-    if (problem !== undefined) {
-      const message = `line ${this.#line}: ${problem}: the first line must name the columns, such as rule,key,limits,burst`
-      throw new LimitFileError(message)
-    }
-    this.#format = { delimiter: used, columns }
-  }
+function toItem({ line, cells }: CsvRecord, columns: readonly string[]): FileItem {
+  const error = findRowError(cells, columns)
+  if (error !== undefined) return { line, error }
+  const warning = findRowWarning(cells, columns)
+  return { line, value: parseRow(cells, columns), ...(warning !== undefined && { warning }) }
+}
+
+/** Returns the names of the columns. @throws LimitFileError */
+function readHeading({ line, cells }: CsvRecord): readonly string[] {
+  const columns = cells.map((cell) => {
+    const name = cell.toLowerCase()
+    return COLUMN_NAMES.get(name) ?? name
+  })
+  const problem = findHeadingError(columns)
+  if (problem === undefined) return columns
+  throw new LimitFileError(
+    `line ${line}: ${problem}: the first line must name the columns, such as rule,key,limits,burst`,
+  )
 }
 
 /** Spreadsheets keep columns that were once used, without a name. */
@@ -158,7 +123,10 @@ function findHeadingError(columns: readonly string[]): string | undefined {
   return named.includes('limits') ? undefined : 'the column "limits" is missing'
 }
 
-function parseJson(line: number, text: string): FileItem {
+function parseJson({ number: line, text }: TextLine): FileItem | undefined {
+  if (text.trim() === '') return undefined
+  const unreadable = findLineError(text)
+  if (unreadable !== undefined) return { line, error: unreadable }
   try {
     return { line, value: JSON.parse(text) as unknown }
   } catch (error) {

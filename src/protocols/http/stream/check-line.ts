@@ -1,11 +1,12 @@
 import { isUtf8 } from 'node:buffer'
-import { decodeWindows1252 } from '../../../base/documents/text-encoding.ts'
+import { decodeWithFaults, TextError } from '../../../base/documents/text-encoding.ts'
 import { BATCH_CHECKS_MAX, BODY_BYTES_MAX } from '../../server/resource-limits.ts'
+import { bodyNotText, bodyTooLarge } from '../body/json-parser.ts'
 import { WITHDRAWN } from './protocol.ts'
 
 /** Reads a line of a client. Each body is measured and decoded as if it had its own request. */
 
-/** A `StreamedCheck` of which only the id is validated. */
+/** A `StreamedCheck` of which only the id is validated. A `ProblemError` replaces an unreadable body. */
 export type ReceivedCheck = [
   id: number,
   timeoutMs?: unknown,
@@ -18,22 +19,17 @@ export type ReceivedCheck = [
 /** The id of a problem that concerns the whole stream. */
 export const NO_ID = 0
 
-/** Takes the place of a body above `BODY_BYTES_MAX`. */
-export const LARGE_BODY = Symbol('large body')
-
 const BODY_INDEX = 2
 
 /** @throws Error if the line is no list of checks with ids. Then none of them is decided. */
 export function parseLine(line: Buffer): readonly ReceivedCheck[] {
   const checks = parseChecks(line.toString())
-  const isText = isUtf8(line)
-  if (isText && line.length <= BODY_BYTES_MAX) return checks
+  if (line.length <= BODY_BYTES_MAX && isUtf8(line)) return checks
   findBodies(line, (at, start, end) => {
     const check = checks[at] as ReceivedCheck
-    if (end - start > BODY_BYTES_MAX) check[BODY_INDEX] = LARGE_BODY
-    else if (!isText && !isUtf8(line.subarray(start, end))) {
-      check[BODY_INDEX] = JSON.parse(decodeWindows1252(line.subarray(start, end)))
-    }
+    const body = line.subarray(start, end)
+    if (body.length > BODY_BYTES_MAX) check[BODY_INDEX] = bodyTooLarge(BODY_BYTES_MAX)
+    else if (!isUtf8(body)) check[BODY_INDEX] = bodyNotText(new TextError(decodeWithFaults(body)))
   })
   return checks
 }

@@ -5,15 +5,13 @@ import { type Priority, parsePriority } from '../../../rules/priority.ts'
 import { OVERLOADED_REJECTION } from '../../../runtime/checks/check-shedding.ts'
 import type { Checks } from '../../../runtime/checks/checks.ts'
 import type { LateCallers } from '../../server/callers/late-callers.ts'
-import { type Problem, problem } from '../../server/problem.ts'
+import { type Problem, ProblemError, problem } from '../../server/problem.ts'
 import {
   BATCH_BODY_BYTES_MAX,
   BATCH_CHECKS_MAX,
-  BODY_BYTES_MAX,
   DRAINING_RETRY_AFTER_S,
   STREAM_PENDING_MAX,
 } from '../../server/resource-limits.ts'
-import { bodyTooLarge } from '../body/json-parser.ts'
 import { validatorOf } from '../client-validators.ts'
 import { DRAINING_PROBLEM } from '../draining.ts'
 import { INTERNAL_PROBLEM, type InternalErrorListener } from '../errors/error-handler.ts'
@@ -23,7 +21,7 @@ import { rejectionHeaders } from '../routes/answers/send-result.ts'
 import { toCheckInput, withSteps } from '../routes/check/check-input.ts'
 import { type AnyCheck, type SingleCheck, TIMEOUT_MS_MAX } from '../routes/check/check-schema.ts'
 import type { RecentChecks } from '../routes/check/recent-checks.ts'
-import { LARGE_BODY, NO_ID, parseLine, type ReceivedCheck, withoutWithdrawn } from './check-line.ts'
+import { NO_ID, parseLine, type ReceivedCheck, withoutWithdrawn } from './check-line.ts'
 import { CLOSING, LineReader } from './protocol.ts'
 import { ResultWriter } from './result-writer.ts'
 
@@ -267,7 +265,7 @@ function isTimeout(ms: unknown): boolean {
 
 /** The size comes first: the schema would list every error of a large body. */
 function findMistake(body: unknown): Problem | undefined {
-  if (body === LARGE_BODY) return bodyTooLarge(BODY_BYTES_MAX).problem
+  if (body instanceof ProblemError) return body.problem
   const validate = validatorOf('body')
   if (!validate(body)) return invalidRequest(validate.errors as ErrorObject[], 'body')
   const check = body as AnyCheck

@@ -2,7 +2,7 @@ import { unwatchFile, watchFile } from 'node:fs'
 import type { Server } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { Logger } from 'pino'
-import { BearerTokens, parseTokens, type Token } from '../../../base/options/bearer-token.ts'
+import { BearerTokens } from '../../../base/options/bearer-token.ts'
 import { CREDENTIALS_POLL_INTERVAL_MS } from '../resource-limits.ts'
 import {
   type Certificate,
@@ -10,7 +10,7 @@ import {
   readCertificate,
   validUntil,
 } from './certificate.ts'
-import { readText } from './read-text.ts'
+import { readTokens } from './token-file.ts'
 
 /** Secrets are only ever given as files. */
 export interface CredentialFiles {
@@ -148,15 +148,4 @@ export class Credentials {
     this.#certificate = certificate
     return { validUntil: validUntil(certificate) }
   }
-}
-
-/** @param where Names the file in errors. */
-async function readTokens(path: string, where: string): Promise<readonly Token[]> {
-  let text: string
-  try {
-    text = await readText(path)
-  } catch (cause) {
-    throw new Error(`${where}: cannot be read`, { cause })
-  }
-  return parseTokens(text, where)
 }

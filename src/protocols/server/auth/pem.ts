@@ -1,5 +1,10 @@
 import { X509Certificate } from 'node:crypto'
-import { readText } from './read-text.ts'
+import { readFile } from 'node:fs/promises'
+import {
+  decodeWithFaults,
+  SAVE_AS_UTF_8,
+  ZERO_FAULT,
+} from '../../../base/documents/text-encoding.ts'
 
 /** What a file must contain, as the last words of the label of its sections. */
 export type PemLabel = 'CERTIFICATE' | 'PRIVATE KEY'
@@ -13,7 +18,8 @@ export type PemLabel = 'CERTIFICATE' | 'PRIVATE KEY'
 export async function readPem(what: string, file: string, label: PemLabel): Promise<string> {
   let text: string
   try {
-    text = await readText(file)
+    // Text between the sections can be in any encoding.
+    text = decodeWithFaults(await readFile(file))
   } catch (cause) {
     throw new Error(`${what} ${file}: cannot be read`, { cause })
   }
@@ -45,8 +51,10 @@ function findProblem(
 ): string | undefined {
   if (!text.includes(label)) {
     const problem = `is not a PEM file with a section "-----BEGIN ${label}-----"`
-    const isBinary = text.startsWith('0') && text.includes('\0')
-    return isBinary ? `${problem}; convert it with "openssl x509" or "openssl pkey"` : problem
+    if (!text.includes('\0')) return problem
+    return text.startsWith('0')
+      ? `${problem}; convert it with "openssl x509" or "openssl pkey"`
+      : `${problem}, and ${ZERO_FAULT}; ${SAVE_AS_UTF_8}`
   }
   if (/-----\\n/.test(text)) return 'has "\\n" as text; write line breaks instead'
   if (/^[^\S\r\n]+-----[BE]/m.test(text)) return 'has indented lines; remove the spaces before them'

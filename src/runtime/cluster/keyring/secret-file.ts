@@ -1,7 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import type { Logger } from 'pino'
-import { encodingOf } from '../../../base/documents/text-encoding.ts'
 import { type Keyring, keyringOf } from './keyring.ts'
 import { isKeyringText, parseKeyring } from './keyring-format.ts'
 
@@ -42,15 +41,21 @@ export async function readSecretFile(path: string, content?: Chunks): Promise<Se
     for (const key of keyring.keys) assertPreSharedKey(key.bytes, `keyring ${path}, key ${key.id}`)
     return { format: 'keyring', keyring }
   }
-  const isUtf16 = encodingOf(bytes) !== 'utf-8'
   const derived = secretOfPrivateKey(bytes.toString('latin1')) ?? secretOfPrivateKey(text)
   if (derived !== undefined) return { format: 'pem', keyring: keyringOf(derived) }
-  const key = isUtf16 ? Buffer.from(`\ufeff${text}`, 'utf16le') : bytes
-  return { format: 'key', keyring: keyringOf(toPreSharedKey(key, where)) }
+  return { format: 'key', keyring: keyringOf(toPreSharedKey(bytes, text, where)) }
 }
 
+/**
+ * A secret file is stored data, and its text determines its key. So this must not change: unlike
+ * `decodeText`, it replaces invalid bytes, and reads UTF-16 without a mark by its first zero.
+ */
 function decode(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes)
+  const [first, second] = bytes
+  const isLittleEndian = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)
+  const isBigEndian = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0)
+  const encoding = isLittleEndian ? 'utf-16le' : isBigEndian ? 'utf-16be' : 'utf-8'
+  return new TextDecoder(encoding).decode(bytes)
 }
 
 const SECRET_MARK = /weir keyring|\/key\/swarm\/psk\/|PRIVATE KEY-----/

@@ -37,6 +37,29 @@ describe('weir rules replay', () => {
     expect(terminal.printed[0]).toContain('4 requests, 1 would have been denied')
   })
 
+  it('keeps such bytes different in the quoted cells of a table', async () => {
+    const rules = `{ version: 1, rules: [{ name: a, key: "{header.user-agent}", limits: [{ rate: 1/h }] }] }`
+    const rows = ['ü', 'ö', 'ü'].map((letter) => `2026-12-21 12:00:05,GET,/,"J${letter}rgen"`)
+    const log = Buffer.from(['time,method,path,user_agent', ...rows].join('\n'), 'latin1')
+    await run(['rules', 'replay', write('rules.yaml', rules), write('access.log', log)], terminal)
+    expect(terminal.printed[0]).toContain('3 requests, 1 would have been denied')
+  })
+
+  it.each([' ', '  ', '\t'])('reads quoted values in the W3C format: %j', async (space) => {
+    const rules = `{ version: 1, rules: [{ name: a, key: "{cookie.b}", limits: [{ rate: 1/h }] }] }`
+    const rows = [
+      ['"a=1; b=2"', 'curl'],
+      ['b=2', '"Mozilla/5.0 (a ""b"")"'],
+      ['a=1;+b=2', '"unclosed'],
+      ['"a=1; b=3+4"', '27"'],
+      ['"a=1; b=3 4"', '-'],
+    ].map((values) => ['2026-12-21', '12:00:05', ...values, 'GET', '/'].join(space))
+    const heading = '#Fields: date time cs(Cookie) cs(User-Agent) cs-method cs-uri-stem'
+    const log = write('access.log', [heading, ...rows].join('\r\n'))
+    await run(['rules', 'replay', write('rules.yaml', rules), log], terminal)
+    expect(terminal.printed[0]).toContain('5 requests, 2 would have been denied')
+  })
+
   it('prints the rules and keys that would have denied requests', async () => {
     const lines = [
       line(0, 'POST /login'),
@@ -196,7 +219,6 @@ describe('the log of weir rules replay', () => {
     ['in UTF-8', text],
     ['with a byte-order mark', `\uFEFF${text}`],
     ['in UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le')],
-    ['in UTF-16 without a byte-order mark', Buffer.from(text, 'utf16le')],
     ['in UTF-16 with the high byte first', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
     ['compressed with gzip', gzipSync(text)],
     [
@@ -209,6 +231,18 @@ describe('the log of weir rules replay', () => {
     ['in any order', inOrder.toSorted((a, b) => a.length - b.length || (a < b ? 1 : -1)).join('')],
   ])('can be %s', async (_, content) => {
     expect(await replay(content)).toBe(DENIED)
+  })
+
+  it.each([
+    ['little-endian', Buffer.from(text, 'utf16le')],
+    ['big-endian', Buffer.from(text, 'utf16le').swap16()],
+  ])('is not guessed to be %s UTF-16', async (_, content) => {
+    expect(await replay(content)).toMatch(/access.log:1 has a zero byte.*: save the file as UTF-8$/)
+  })
+
+  it('reports lines in UTF-16 that were appended to it', async () => {
+    await replay(Buffer.concat([Buffer.from(text), Buffer.from(line(0), 'utf16le')]))
+    expect([...terminal.errors, ...terminal.printed].join()).toContain(':10 has a zero byte')
   })
 
   const rows = inOrder.map((_, index) => {

@@ -41,7 +41,7 @@ describe('CSV from a spreadsheet', () => {
     ['with tabs, in UTF-16', Buffer.from(`\ufeff${text.replaceAll(',', '\t')}`, 'utf16le')],
     ['in big-endian UTF-16', Buffer.from(utf16).swap16()],
     ['with a byte-order mark', `\ufeff${text}`],
-    ['in Windows-1252', Buffer.from(text, 'latin1')],
+    ['with spaces around quotes', text.replace('Zoë', ' "Zoë" ')],
     ['with the line that names the separator', `sep=;\r\n${text.replaceAll(',', ';')}`],
     ['with line ends of old Macs', text.replaceAll('\r\n', '\r')],
     ['without a line end', text.trimEnd()],
@@ -50,7 +50,8 @@ describe('CSV from a spreadsheet', () => {
     ['with a column that was once used', text.replaceAll('\r\n', ',\r\n')],
     ['with spaces and empty rows', text.replace('r,', ' r , ').replace('\r\n', '\r\n,,,\r\n\r\n')],
   ])('%s gives the same limits', async (_, content) => {
-    expect((await read(content)).map(({ value }) => value)).toEqual([ACME])
+    for (const pieceLength of [1, 7, 1_000])
+      expect((await read(content, pieceLength)).map(({ value }) => value)).toEqual([ACME])
   })
 
   test.each(['500.0', '500,00', '5000.000'])('can have the burst %s', async (burst) => {
@@ -159,29 +160,48 @@ test.each([',', ';', '\t'])(
   },
 )
 
-test('lines of a spreadsheet can have different encodings', async () => {
-  const rows = [Buffer.from('rule,key,rate\nr,zoë,1/s\n'), Buffer.from('r,rené,2/s\n', 'latin1')]
-  const items = await read(
-    Buffer.concat([...rows, Buffer.from('r,zoé,3/s\nr,noé,3/s', 'latin1')]),
-    1_000,
-  )
-  expect(items.map(({ value }) => (value as { key: string }).key)).toEqual([
-    'zoë',
-    'rené',
-    'zoé',
-    'noé',
-  ])
-  expect(items.map(({ warning }) => warning)).toEqual([
-    undefined,
-    expect.stringMatching(/^not in UTF-8, so it is read as Windows-1252: "r,rené,2\/s"/),
-    undefined,
-    undefined,
+test.each([',', ';', '\t'])('a cell can have a quote in its text: %j', async (delimiter) => {
+  const rows = ['rule,key,rate', 'r,Monitor 27" Ltd,1/s', 'r,"Monitor 28"" Ltd",1/s', 'r,29",1/s']
+  const items = await read(rows.join('\n').replaceAll(',', delimiter))
+  expect(items).toMatchObject([
+    { line: 2, value: { key: 'Monitor 27" Ltd' } },
+    { line: 3, value: { key: 'Monitor 28" Ltd' } },
+    { line: 4, value: { key: '29"' } },
   ])
 })
 
-test('a line in Windows-1252 can have a euro sign', async () => {
-  const [item] = await read(Buffer.from('rule,key,rate\nr,5\x80,1/s\n', 'latin1'))
-  expect(item?.value).toMatchObject({ key: '5€' })
+test.each([
+  ['r,"Big" Ltd,1/s', 'a cell continues after its closing quote: put quotes around', 3],
+  ['r,"a,1/s\nr,"b",1/s', 'a quote is not closed, so the lines up to the next quote', 4],
+  [`r,${'x'.repeat(70_000)},1/s`, 'the line is longer than 65536 characters', 3],
+])('the rows after a wrong one are read: %#', async (row, error, line) => {
+  expect(await read(`rule,key,rate\n${row}\nr,c,1/s`, 4_096)).toMatchObject([
+    { line: 2, error: expect.stringContaining(error) },
+    { line, value: { key: 'c' } },
+  ])
+})
+
+test.each([
+  ['CSV', 'rule,key,rate\n', (key: string) => `r,"${key}",1/s\n`],
+  ['JSON', '\n', (key: string) => `${JSON.stringify({ key })}\n`],
+])('a line of %s in another encoding is an error', async (_, heading, lineOf) => {
+  const content = Buffer.concat([
+    Buffer.from(heading + lineOf('zoë\ufffd')),
+    Buffer.from(lineOf('rené'), 'latin1'),
+    Buffer.from(lineOf('noe'), 'utf16le').swap16(),
+    Buffer.from(lineOf('zoé')),
+  ])
+  expect(await read(content)).toMatchObject([
+    { line: 2, value: { key: 'zoë\ufffd' } },
+    { line: 3, error: expect.stringMatching(/ren\?.* not UTF-8: save the file as UTF-8/) },
+    { line: 4, error: expect.stringMatching(/zero byte.*: save the file as UTF-8/) },
+    { line: 5, value: { key: 'zoé' } },
+  ])
+})
+
+test('half of a character in UTF-16 is an error', async () => {
+  const items = await read(Buffer.from('\ufeffrule,key,rate\nr,a\ud83d,1/s', 'utf16le'))
+  expect(items).toEqual([{ line: 2, error: expect.stringContaining('"r,a?,1/s" has bytes') }])
 })
 
 test.each([
@@ -209,16 +229,16 @@ describe('a line', () => {
     expect((await read(text, 4_096)).at(-1)?.error).toMatch(error)
   })
 
-  test('with a quote that is not closed takes no longer than others', async () => {
+  test.each(['\n', '\n""'])('with an open quote takes no longer than others: %j', async (line) => {
     const ms = await processorMs(async () => {
-      const items = await read(`rule,key,rate\nr,"a,1/s${'\n'.repeat(60_000)}`, 65_536)
+      const items = await read(`rule,key,rate\nr,"a,1/s${''.padEnd(60_000, line)}`, 65_536)
       expect(items).toEqual([{ line: 2, error: 'a quote is not closed: add it' }])
     })
     expect(ms).toBeLessThan(2_000)
   })
 
-  test('has its number also below cells with several lines', async () => {
-    const items = await read('rule,key,rate\nr,"a\nb",1/s\nr,c,2/s\n')
+  test.each(['\n', '\r\n', '\r'])('has its number below a cell with %j', async (end) => {
+    const items = await read('rule,key,rate\nr,"a\nb",1/s\nr,c,2/s\n'.replaceAll('\n', end))
     expect(items.map(({ line }) => line)).toEqual([2, 4])
   })
 })
@@ -228,6 +248,12 @@ test.each([
   ['rule,key\n', 'the column "limits" is missing'],
   ['[\n{"rule":"r"}]', 'the file is a JSON list'],
   ['PK\x03\x04\x14\0\x06\0', 'the file is a workbook of a spreadsheet: save it as CSV'],
+  [
+    Buffer.from('rule,key,rate\n', 'utf16le'),
+    /^line 1: .* has a zero byte.*save the file as UTF-8/,
+  ],
+  [Buffer.from('{"rule":"r"}\n', 'utf16le'), /^line 1: .* has a zero byte/],
+  [Buffer.from('rule,key,rate\n', 'utf16le').swap16(), /^line 1: .* has a zero byte/],
   [gzipSync('rule,key,rate\n'), 'the file is compressed with gzip: unpack it first'],
 ])('a file without a valid beginning is refused: %j', async (text, message) => {
   await expect(read(text)).rejects.toThrow(message)

@@ -118,11 +118,12 @@ test.for<[string, string]>([
   expect(await streamed(url, `500,${keyed('a')},${value},${value}`)).toMatchObject({ remaining: 8 })
 })
 
-test('a key that is not UTF-8 has the same counter as in a request', async () => {
+test('a key that is not UTF-8 gets the same problem as in a request', async () => {
   const { url } = await startServers({ rules: RULES })
   const body = Buffer.from(keyed('José'), 'latin1')
-  expect(await post(url, body)).toMatchObject({ remaining: 8 })
-  expect(await streamed(url, '500,', body)).toMatchObject({ remaining: 7 })
+  const detail = `In the body, line 1, column ${body.indexOf(0xe9) + 1} has bytes that are not UTF-8: send it in UTF-8.`
+  expect(await post(url, body)).toMatchObject({ status: 400, detail })
+  expect(await streamed(url, '500,', body)).toMatchObject({ status: 400, detail })
 })
 
 test.for(['0', '-1', '1.5', '9007199254740992', '"1"'])(

@@ -51,6 +51,7 @@ describe.skipIf(!hasOpenssl)('the authorities of clients', () => {
     ['joined without a line break', (one, two) => one.trimEnd() + two.trimEnd()],
     ['with a byte-order mark', (one, two) => `\uFEFF${one}${two}`],
     ['in UTF-16', (one, two) => Buffer.from(`\uFEFF${one}${two}`, 'utf16le')],
+    ['after a name in Latin-1', (one, two) => Buffer.from(`# Zoë\n${one}${two}`, 'latin1')],
     ['with the line breaks of Windows', (one, two) => (one + two).replaceAll('\n', '\r\n')],
     ['with empty lines', (one, two) => (one + two).replaceAll('\n', '\n\n')],
     ['with line ends of old Macs', (one, two) => `${one}\n${two}`.replaceAll('\n', '\r')],
