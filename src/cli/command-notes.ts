@@ -203,14 +203,12 @@ advice as mend. A check does not pass when:
   nodes       reload, seeds, keys, event-loop, overload or proxies does not pass
               on another node`,
   'rules check': `
-In Helm values, manifests and the inline values of an Argo CD Application, it
-checks each "rules" or "rules.yaml" that is under "weir", is in the chart's
-ConfigMap, or has "version: 1" or a rate. It fails if there is none. It also
-checks name and value of each WEIR_ variable that is written out for the nodes.
+To check Helm values, pass what Helm renders from them:
+  helm template weir deploy/chart --values weir.yaml | weir rules check -
 
-Values are read as Helm reads them, but are not merged with other files or
---set. To check the result of that, check the manifest:
-  helm template shop deploy/sidecar | weir rules check -
+In manifests, it checks "rules.yaml" of each ConfigMap that is from Weir's chart
+or has "version: 1". It fails if there is none. It also checks each WEIR_
+variable of the nodes by itself: its name, and its value if that is written out.
 
 /etc/weir/rules.yaml is always read as a rules file, because nodes read it.`,
   'rules test': `

@@ -446,7 +446,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     description: 'check, compare and test rules files',
   },
   'rules check': {
-    description: 'show all errors in a rules file, in Helm values or in a manifest',
+    description: 'show all errors in a rules file or in Kubernetes manifests',
     parameters: [new Argument('<file>', 'the file, or - for standard input')],
     options: [new Option('--strict', 'fail if there are warnings')],
     load: async () => (await import('./commands/rules/rules.ts')).checkRules,

@@ -57,7 +57,7 @@ test('without a release, kubectl gets the rules of the file and no Job', () => {
   const script = `weir() { node "$0/dist/bin/main.js" "$@" >&2; }
     helm() { node "$0/scripts/helm.mjs" "$@"; }
     kubectl() { cat "$3"; }
-    ${example(PAGE, 'sh', 'helm template weir')}`
+    ${example(PAGE, 'sh', 'manifest.yaml')}`
   const applied = execFileSync('sh', ['-ec', script, ROOT], { cwd, encoding: 'utf8' })
   expect(applied).toContain('from-file')
   expect(manifestsIn(applied).map(({ kind }) => kind)).not.toContain('Job')

@@ -301,7 +301,9 @@ function followPage(values: string): {
 
 test('a mistake in the rules stops the commands of the page before kubectl', () => {
   const { output, errors } = followPage(example(API_PAGE, 'yaml').replace('100/m', '100/mins'))
-  expect(errors).toMatch(/shop\.yaml:\d+:\d+ rate "100\/mins"/)
+  expect(errors).toMatch(
+    /configmap\/shop-weir-rules rules\[0\]\.limits\[0\]\.rate rate "100\/mins"/,
+  )
   expect(output).toBe('')
 })
 

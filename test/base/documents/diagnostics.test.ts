@@ -124,7 +124,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
       return terminal.errors.join('\n')
     },
     join(folder, 'values.yaml'),
-    ': give a rules file, values that set "rules"',
+    ': to check Helm values, run "helm template',
   ],
 
   ['unknown_property', rule(`limt: 1\n    ${ONE}`), `${AT}:4:5`, '(did you mean "limits"?)'],

@@ -1,7 +1,12 @@
-// What `weir rules check` reads: a rules file, limits for Envoy, Helm values or manifests.
+// What `weir rules check` reads: a rules file, limits for Envoy, or Kubernetes manifests.
 
 import { createReadStream, statSync } from 'node:fs'
-import { type Problem, renderErrors, toPrintableError } from '../../../base/documents/diagnostic.ts'
+import {
+  type PrintableError,
+  type Problem,
+  renderErrors,
+  toPrintableError,
+} from '../../../base/documents/diagnostic.ts'
 import {
   parseYaml,
   tooLargeDocument,
@@ -9,38 +14,36 @@ import {
   type YamlDocument,
 } from '../../../base/documents/yaml-document.ts'
 import { decodeYaml, unreadableDocument } from '../../../base/documents/yaml-file.ts'
+import { parseYamlStream } from '../../../base/documents/yaml-stream.ts'
 import { CommandError } from '../../../base/terminal/exit-code.ts'
 import type { RuleBook } from '../../../rules/book/rule-book.ts'
-import { type Findings, findRules } from '../../../rules/helm/find-rules.ts'
 import { loadDocument } from '../../../rules/loading/load.ts'
 import { RulesError } from '../../../rules/loading/rules-error.ts'
 import type { WarningListener } from '../../../rules/loading/warning-listener.ts'
+import { isMapping, type Mapping } from '../../../rules/validation/limit-errors.ts'
+import { findRules, findVariables, type RulesOfResource, resourcesIn } from './manifests.ts'
 
 /**
  * Where the chart, the image and the package have the rules of a node. The chart's Job checks this
- * path, and must refuse values that were given as the text of the rules. So it is never searched.
+ * path, and must refuse a manifest that was given as the text of the rules. So it is never searched.
  */
 export const NODE_RULES_PATH = '/etc/weir/rules.yaml'
 const STANDARD_INPUT = '-'
 
-const NOT_FOUND: Problem = {
-  path: [],
-  line: 0,
-  column: 0,
-  code: 'rules_not_found',
-  message:
-    'has no rules: give a rules file, values that set "rules" of Weir\'s chart, or a manifest with its ConfigMap',
-}
+const PIPE = 'helm template NAME CHART --values FILE | weir rules check -'
+const IS_EMPTY = 'is empty: if a command such as "helm template" writes it, correct its error'
+const HAS_VALUES = `is no rules file, which has "version: 1" and a list "rules": to check Helm values, run "${PIPE}"`
+const LACKS_RULES = `has no ConfigMap with Weir's "rules.yaml": render the chart that has the rules, as in "${PIPE}"`
 
 export interface PlacedRules {
-  /** Such as `shop.yaml:12:3`. */
+  /** The file, or a resource in it, such as `configmap/weir-rules`. */
   readonly place: string
   readonly book: RuleBook
 }
 
 /**
- * Returns the different rules in values or manifests: at least one set. Throws a `CommandError` with
- * every error and its place. Any other file is left to `loadFile`, with its content if that was read.
+ * Returns the different rules in manifests: at least one set. Throws a `CommandError` with every
+ * error and its place. Any other file is left to `loadFile`, with its content if that was read.
  */
 export async function loadInput(
   file: string,
@@ -49,14 +52,29 @@ export async function loadInput(
 ): Promise<PlacedRules[]> {
   const isPiped = file === STANDARD_INPUT
   if (!isPiped && !isSearched(file)) return [{ place: file, book: await loadFile() }]
+  const source = isPiped ? 'stdin' : file
   const text = await readText(file)
-  const document = typeof text === 'string' ? parseYaml(text) : text
-  const findings = typeof text === 'string' ? findRules(text, document.value) : undefined
-  if (findings !== undefined) return loadFindings(findings, isPiped ? 'stdin' : file, listener)
-  if (!isPiped) return [{ place: file, book: await loadFile(document) }]
   // A program that fails at the other end of a pipe writes nothing.
-  const rules = text === '' ? [] : [{ line: 1, column: 1, document }]
-  return loadFindings({ rules, variables: [], errors: [] }, 'stdin', listener)
+  if (typeof text === 'string' && text.trim() === '') throw notFound(source, IS_EMPTY)
+  const document = typeof text === 'string' ? parseYaml(text) : text
+  // Manifests and values may have what a rules file may not, such as several documents or aliases.
+  const mayBeForeign =
+    typeof text === 'string' && document.errors.length > 0 && !/^version: *1\s/m.test(text)
+  const { values, errors } = mayBeForeign
+    ? parseYamlStream(text)
+    : { values: [document.value], errors: [] }
+  const resources = resourcesIn(values)
+  if (resources.length > 0) {
+    if (errors.length > 0) throw invalidText(source, errors)
+    return loadResources(resources, source, listener)
+  }
+  if (errors.length === 0 && values.some(areHelmValues)) throw notFound(source, HAS_VALUES)
+  if (!isPiped) return [{ place: file, book: await loadFile(document) }]
+  try {
+    return [{ place: source, book: loadDocument(document, source, listener) }]
+  } catch (error) {
+    throw error instanceof RulesError ? invalidText(source, error.problems) : error
+  }
 }
 
 function isSearched(file: string): boolean {
@@ -81,29 +99,65 @@ async function readText(file: string): Promise<string | YamlDocument> {
   return decodeYaml(Buffer.concat(chunks))
 }
 
-async function loadFindings(
-  { rules, variables, errors }: Findings,
+const OWN_PROPERTY = /^(?:version|defaults|tiers|rules|overrides|domain|name)$/
+
+/** Whether a document is for a chart, and not a rules file or limits for Envoy with mistakes. */
+function areHelmValues(value: unknown): boolean {
+  if (!isMapping(value) || value.version === 1 || 'descriptors' in value) return false
+  const { rules } = value
+  if (Array.isArray(rules)) return 'weir' in value
+  const hasRulesFile = typeof rules === 'string' || (isMapping(rules) && 'rules' in rules)
+  return hasRulesFile || Object.keys(value).some((name) => !OWN_PROPERTY.test(name))
+}
+
+async function loadResources(
+  resources: readonly Mapping[],
   source: string,
   listener: WarningListener,
 ): Promise<PlacedRules[]> {
-  let problems = rules.length + errors.length === 0 ? [NOT_FOUND] : errors
-  const all = rules.flatMap(({ line, column, document }) => {
+  const rules = findRules(resources)
+  if (rules.length === 0) throw notFound(source, LACKS_RULES)
+  let errors: PrintableError[] = []
+  const all = rules.flatMap((one) => {
+    const place = one.resource
     try {
-      const book = loadDocument(document, source, listener)
-      return { place: `${source}:${line}:${column}`, book }
+      return { place, book: loadRulesOf(one, listener) }
     } catch (error) {
       if (!(error instanceof RulesError)) throw error
-      problems = problems.concat(error.problems)
+      errors = errors.concat(
+        error.problems.map((problem) => toPrintableError(place, { ...problem, source: place })),
+      )
       return []
     }
   })
-  const heading = `the ${problems.length > 0 ? 'rules' : 'options'} are not valid`
-  if (variables.length > 0) {
-    // Loaded on demand, because the parsers of addresses need libraries of the network.
-    const { checkVariable } = await import('./check-variable.ts')
-    problems = problems.concat(variables.flatMap(checkVariable))
-  }
-  if (problems.length === 0) return all
-  const lines = renderErrors(problems.map((one) => toPrintableError(source, one))).split('\n')
-  throw new CommandError([heading, ...lines], { exit: 'configuration' })
+  const subject = errors.length > 0 ? 'rules' : 'options'
+  // Loaded on demand, because the parsers of addresses need libraries of the network.
+  const { checkVariable } = await import('./check-variable.ts')
+  errors = errors.concat(findVariables(resources).flatMap(checkVariable))
+  if (errors.length > 0) throw invalid(subject, errors)
+  return all
+}
+
+/** Helm sorts and reformats values. So a place is a path, such as `rules[0].key`, and not a line. */
+function loadRulesOf({ resource, document }: RulesOfResource, listener: WarningListener): RuleBook {
+  const inResource = (one: PrintableError) => ({ ...one, place: `${resource} ${one.place}` })
+  return loadDocument({ ...document, locate: () => ({ line: 0, column: 0 }) }, resource, {
+    nowMs: listener.nowMs,
+    onWarning: (warning) => listener.onWarning(inResource(warning)),
+    onSuggestion: (suggestion) => listener.onSuggestion?.(inResource(suggestion)),
+  })
+}
+
+function notFound(place: string, message: string): CommandError {
+  return invalid('rules', [{ place, code: 'rules_not_found', message }])
+}
+
+function invalidText(source: string, problems: readonly Problem[]): CommandError {
+  const errors = problems.map((problem) => toPrintableError(source, problem))
+  return invalid('rules', errors)
+}
+
+function invalid(subject: 'rules' | 'options', errors: readonly PrintableError[]): CommandError {
+  const lines = renderErrors(errors).split('\n')
+  return new CommandError([`the ${subject} are not valid`, ...lines], { exit: 'configuration' })
 }

@@ -6,7 +6,6 @@ import { YAML_BYTES_MAX } from '../../../../src/base/documents/yaml-document.ts'
 import { NODE_RULES_PATH } from '../../../../src/cli/commands/rules/check-input.ts'
 import { run } from '../../../../src/cli/program.ts'
 import { loadRules } from '../../../../src/rules/loading/load.ts'
-import { HELM_CASES } from '../../../rules/helm/helm-cases.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
 
@@ -30,12 +29,6 @@ function pipeIn(text: string): void {
   onTestFinished(() => spy.mockRestore())
 }
 
-/** `line:column` of the first occurrence. */
-function placeOf(part: string, text: string): string {
-  const lines = text.slice(0, text.indexOf(part)).split('\n')
-  return `${lines.length}:${(lines.at(-1) ?? '').length + 1}`
-}
-
 const RULES = `version: 1
 rules:
   - name: per-user
@@ -46,7 +39,7 @@ rules:
 const withTypo = (text: string) => text.replaceAll('100/m', '100/mins')
 const under = (key: string, text: string) => `${key}\n${text.replace(/^(?=.)/gm, '  ')}`
 const configMap = (data: string, name = 'weir') =>
-  `apiVersion: v1\nkind: ConfigMap\nmetadata: { labels: { app.kubernetes.io/name: ${name} } }\n${under('data:', data)}`
+  `apiVersion: v1\nkind: ConfigMap\nmetadata: { name: limits, labels: { app.kubernetes.io/name: ${name} } }\n${under('data:', data)}`
 const application = (helm: string) =>
   `apiVersion: argoproj.io/v1alpha1\nkind: Application\n${under('spec:', under('source:', under('helm:', helm)))}`
 
@@ -75,17 +68,6 @@ const quoted = (defaultStringType: 'QUOTE_DOUBLE' | 'QUOTE_SINGLE' | 'BLOCK_FOLD
   configMap(stringify({ 'rules.yaml': RULES }, { defaultStringType, lineWidth: 30 }))
 
 const FILES: Readonly<Record<string, string>> = {
-  'values of the chart': VALUES,
-  'values with rules as text': under('rules: |', RULES),
-  'values with CRLF': under('rules: |', RULES).replaceAll('\n', '\r\n'),
-  'values in JSON': JSON.stringify(parse(VALUES)),
-  'values of a parent chart': `version: 1.2.3\ndomain: shop.example\nrules: [{ verbs: [get] }]\n${under('weir:', VALUES)}`,
-  'values under an alias of the chart': `alerts: { rules: { etcd: true } }\n${under('limiter:', VALUES)}`,
-  'values with an anchor': `${under('shared: &rules', RULES)}weir: { rules: *rules }\n`,
-  'values with a merge key': `${under('shared: &weir', VALUES)}weir: { <<: *weir }\n`,
-  'an Application with valuesObject': application(under('valuesObject:', under('weir:', VALUES))),
-  'an Application with values': application(under('values: |', under('weir:', VALUES))),
-  'an Application with text in text': application(under('values: |', under('rules: |', RULES))),
   'a manifest': `${OTHERS}${BLOCK}${OTHERS}`,
   'a manifest with the hook': `${BLOCK}---\n${HOOK}`,
   'the hook alone': HOOK,
@@ -94,7 +76,11 @@ const FILES: Readonly<Record<string, string>> = {
   'a ConfigMap with single quotes': quoted('QUOTE_SINGLE'),
   'a ConfigMap with a folded block': quoted('BLOCK_FOLDED'),
   'a list of kubectl': `apiVersion: v1\nkind: List\nitems:\n${under('-', BLOCK)}`,
-  'a list of kubectl in JSON': JSON.stringify({ kind: 'List', items: [parse(BLOCK)] }, null, 4),
+  'a list of kubectl in JSON': JSON.stringify(
+    { apiVersion: 'v1', kind: 'List', items: [parse(BLOCK)] },
+    null,
+    4,
+  ),
 }
 
 describe.each(Object.entries(FILES))('weir rules check with %s', (_, text) => {
@@ -103,99 +89,88 @@ describe.each(Object.entries(FILES))('weir rules check with %s', (_, text) => {
     expect({ exit, printed }).toEqual({ exit: 'ok', printed: (await check(RULES)).printed })
   })
 
-  it('reports an error once, at its place in that file', async () => {
-    const wrong = withTypo(text)
-    const place = placeOf(wrong.includes('"100/mins') ? '"100/mins' : '100/mins', wrong)
-    const { exit, errors } = await check(wrong)
+  it('reports an error once, with its resource and path', async () => {
+    const { exit, errors } = await check(withTypo(text))
     expect(exit).toBe('configuration')
     expect(errors?.split('\n')).toEqual([
       'weir: the rules are not valid',
-      expect.stringMatching(`^in.yaml:${place} .*100/mins.*\\[rate_malformed\\]$`),
+      expect.stringMatching(
+        /^configmap\/limits rules\[0\]\.limits\[0\]\.rate .*100\/mins.*\[rate_malformed\]$/,
+      ),
     ])
   })
 })
 
-it.each(HELM_CASES)('values are read as Helm passes them on: %s', async (_, values, expected) => {
-  const { exit, printed, errors } = await check(values)
-  const isError = expected.startsWith('[')
-  expect(isError ? errors : printed).toContain(expected)
-  expect(exit).toBe(isError ? 'configuration' : 'ok')
-})
-
 describe('weir rules check', () => {
-  it('accepts the values of the example', async () => {
-    expect((await weir('rules', 'check', 'deploy/sidecar/values.yaml')).exit).toBe('ok')
-  })
-
   it('shows warnings at their place, and --strict refuses them', async () => {
-    const text = under('rules: |', `${RULES}tiers: { gold: { limits: [{ rate: 1/s }] } }\n`)
-    const { exit, errors } = await check(text, '--strict')
-    expect(errors).toContain(`in.yaml:${placeOf('gold', text)} warning:`)
+    const rules = `${RULES}tiers: { gold: { limits: [{ rate: 1/s }] } }\n`
+    const { exit, errors } = await check(configMap(under('rules.yaml: |', rules)), '--strict')
+    expect(errors).toContain('configmap/limits tiers.gold warning:')
+    expect(errors).toContain('configmap/limits rules[0].name suggestion:')
     expect(exit).toBe('configuration')
   })
 
-  it('prefers the lines of the block to the one line of the hook', async () => {
-    const text = withTypo(`${HOOK}---\n${BLOCK}`)
-    const line = text.split('\n').findLastIndex((one) => one.includes('100/mins')) + 1
-    expect((await check(text)).errors).toContain(`in.yaml:${line}:`)
-  })
-
   it('checks the rules of each release in a manifest', async () => {
-    const other = BLOCK.replace('per-user', 'other')
+    const other = BLOCK.replace('per-user', 'other').replace('name: limits', 'name: second')
     const { printed } = await check(`${BLOCK}---\n${other}`)
-    expect(printed).toMatch(/^\*\*in.yaml:5:3\*\*\n.*per-user.*\n\n\*\*in.yaml:17:3\*\*\n.*other/s)
+    expect(printed).toMatch(
+      /^\*\*configmap\/limits\*\*\n.*per-user.*\n\n\*\*configmap\/second\*\*\n.*other/s,
+    )
     const { errors } = await check(withTypo(`${BLOCK}---\n${other}`))
     expect(errors?.match(/rate_malformed/g)).toHaveLength(2)
     expect((await check(`${BLOCK}---\n${withTypo(other)}`)).exit).toBe('configuration')
   })
 
+  const billions = Array.from(
+    { length: 30 },
+    (_, at) => `a${at + 1}: &a${at + 1} [*a${at}, *a${at}]`,
+  )
+
   it.each([
-    ['a path', 'weir: { rules: rules.yaml }', 'wrong_type'],
-    ['a list', 'weir:\n  rules:\n    - name: a', 'wrong_type'],
-    ['no version', under('rules:', RULES.replace('version: 1', '')), 'missing_property'],
-    ['a misspelled list', under('rules:', RULES.replace('rules', 'rule')), 'unknown_property'],
     ['an empty ConfigMap', configMap('rules.yaml: ""\n'), 'wrong_type'],
     ['values in a ConfigMap', configMap(under('rules.yaml: |', VALUES)), 'unknown_property'],
-    ['a syntax error in the text', under('rules: |', `${RULES}[`), 'yaml_syntax'],
+    ['a syntax error in the text', configMap(under('rules.yaml: |', `${RULES}[`)), 'yaml_syntax'],
     ['a syntax error around it', `${BLOCK}[`, 'yaml_syntax'],
-    ['a syntax error in values', application(under('values: |', `${VALUES}[`)), 'yaml_syntax'],
-    ['an alias without an anchor', 'weir: { rules: *rules }', 'yaml_syntax'],
-    ['an alias in its own value', 'weir: &a { rules: *a }', 'yaml_syntax'],
-    ['a merge key without a mapping', 'weir: { rules: { <<: 1 } }', 'yaml_syntax'],
-    ['deep nesting', `weir: { rules: ${'['.repeat(5000)}`, 'nested_too_deep'],
+    ['an alias without an anchor', 'data: *rules', 'yaml_unsupported'],
+    ['a merge key without a mapping', 'data: { <<: 1 }', 'yaml_unsupported'],
+    ['aliases for billions of values', `a0: &a0 x\n${billions.join('\n')}`, 'yaml_unsupported'],
+    ['deep nesting', `data: ${'['.repeat(5000)}`, 'nested_too_deep'],
   ])('does not let valid rules hide %s', async (_, text, code) => {
     const { exit, errors } = await check(`${BLOCK}---\n${text}`)
     expect(errors).toContain(`[${code}]`)
     expect(exit).toBe('configuration')
   })
 
-  it('refuses aliases that stand for billions of values', async () => {
-    const levels = Array.from(
-      { length: 30 },
-      (_, at) => `a${at + 1}: &a${at + 1} [*a${at}, *a${at}]`,
-    )
-    const text = `a0: &a0 x\n${levels.join('\n')}\nrules: { version: 1, rules: *a30 }`
-    expect((await check(text)).errors).toContain('[file_too_large]')
-  })
-
   it.each([
-    ['the values of the chart', readFileSync('deploy/chart/values.yaml', 'utf8')],
-    ['empty rules', 'weir: { mode: sidecar, rules: {} }'],
-    ['values with anchors', 'version: 1.2.3\na: &a { b: 1 }\nc: *a'],
+    ['values of the chart', VALUES],
+    ['the default values of the chart', readFileSync('deploy/chart/values.yaml', 'utf8')],
+    ['the values of the example', readFileSync('deploy/sidecar/values.yaml', 'utf8')],
+    ['values with only rules', under('rules:', RULES)],
+    ['values with rules as text', under('rules: |', RULES)],
+    ['values in JSON', JSON.stringify(parse(VALUES))],
+    [
+      'values of a parent chart',
+      `version: 1.2.3\nrules: [{ verbs: [get] }]\n${under('weir:', VALUES)}`,
+    ],
+    ['values under an alias of the chart', under('limiter:', VALUES)],
+    ['values with an anchor', `${under('shared: &rules', RULES)}weir: { rules: *rules }\n`],
     ['values with a domain, as in limits for Envoy', 'domain: shop.example\nreplicas: 3'],
-    ['the rules of others', OTHERS],
-  ])('fails if it finds no rules: %s', async (_, text) => {
+    ['an Application of Argo CD', application(under('valuesObject:', under('weir:', VALUES)))],
+    ['manifests with the rules of others', OTHERS],
+  ])('refuses %s, and names the pipe from Helm', async (_, text) => {
     const { exit, errors } = await check(text)
-    expect(errors).toMatch(/\nin.yaml has no rules.*\[rules_not_found\]$/)
+    expect(errors).toMatch(
+      /valid\nin.yaml .*"helm template .* \| weir rules check -" \[rules_not_found\]$/,
+    )
     expect(exit).toBe('configuration')
   })
 
   it.each([
-    '',
     '{}',
     '[1, 2]',
     'version: 2',
-    'verson: 1\nrulse: [{ name: a, limits: [{ rate: 1/s }] }]',
+    'version: 1\nrulse: [{ name: a, limits: [{ rate: 1/s }] }]',
+    'verson: 1\nrules: [{ name: a, limits: [{ rate: 1/s }] }]',
     'rules:\n  name: a\n  limits: [{ rate: 1/s }]',
     'rules:\n  name: a\n\tlimits: [{ rate: 1/s }]',
     'rules: [{ name: a }]',
@@ -215,7 +190,7 @@ describe('the input of weir rules check', () => {
   it('reads a manifest that is deeper than a rules file may be', async () => {
     const deep = `kind: CustomResourceDefinition # of weir\nspec: ${'{ rules: '.repeat(60)}1${' }'.repeat(60)}\n`
     const { errors } = await check(`${deep}---\n${withTypo(BLOCK)}`)
-    expect(errors).toMatch(/valid\nin.yaml:14:26 .*\[rate_malformed\]$/)
+    expect(errors).toMatch(/valid\nconfigmap\/limits .*\[rate_malformed\]$/)
   })
 
   it('still reads limits for Envoy without descriptors', async () => {
@@ -229,9 +204,13 @@ describe('the input of weir rules check', () => {
   it.each([
     ['a manifest', BLOCK, 'ok', ''],
     ['a rules file', RULES, 'ok', ''],
-    ['a typo', withTypo(BLOCK), 'configuration', 'stdin:11:26 '],
+    ['a typo', withTypo(BLOCK), 'configuration', 'configmap/limits rules[0]'],
+    ['a typo in a rules file', withTypo(RULES), 'configuration', 'stdin:6:22 '],
+    ['values', VALUES, 'configuration', '| weir rules check -'],
     ['too much', ' '.repeat(YAML_BYTES_MAX + 1), 'configuration', '[file_too_large]'],
-    ['nothing, because Helm has failed', '', 'configuration', 'stdin has no rules'],
+    ['nothing, because Helm has failed', '', 'configuration', 'stdin is empty'],
+    ['an empty line', '\n', 'configuration', 'stdin is empty'],
+    ['empty documents', '---\n# Source: a.yaml\n---\n', 'configuration', 'stdin:'],
   ])('reads standard input with %s', async (_, text, exit, error) => {
     pipeIn(text)
     const errors = expect.stringContaining(error)
@@ -246,27 +225,34 @@ describe('the input of weir rules check', () => {
 
 describe('weir rules check with variables', () => {
   const pod = (variable: string, container = 'name: weir, args: [serve]') =>
-    `${BLOCK}---\napiVersion: v1\nkind: Pod\nspec: { initContainers: [{ ${container}, env: [\n  { ${variable} } ] }] }\n`
+    `${BLOCK}---\napiVersion: v1\nkind: Pod\nmetadata: { name: shop }\nspec: { initContainers: [{ ${container}, env: [\n  { ${variable} } ] }] }\n`
   const LOTS = 'name: WEIR_KEYS_MAX, value: lots'
 
+  const lines = `spec: { template: { spec: { containers: [{ name: weir, args: [serve], env: [{ ${LOTS} }] }] } } }`
+
   it.each([
-    ['a manifest', pod(LOTS)],
-    ['values', `${VALUES}env: { WEIR_KEYS_MAX: lots }\n`],
-    ['values under an alias', under('limiter:', `env: { WEIR_KEYS_MAX: lots }\n${VALUES}`)],
-  ])('refuses what a node refuses in %s', async (_, text) => {
+    ['pod/shop', pod(LOTS)],
+    [
+      'deployment/shop',
+      `${BLOCK}---\napiVersion: apps/v1\nkind: Deployment\nmetadata: { name: shop }\n${lines}`,
+    ],
+    ['configmap/limits', `${BLOCK}  sidecar.yaml: ${JSON.stringify(lines)}`],
+  ])('refuses what a node refuses in %s', async (resource, text) => {
     const { exit, errors } = await check(text)
     expect(errors?.split('\n')).toEqual([
       'weir: the options are not valid',
-      expect.stringMatching(
-        `^in.yaml:${placeOf('lots', text)} WEIR_KEYS_MAX: "lots" must be .*\\[wrong_type\\]$`,
-      ),
+      expect.stringMatching(`^${resource} WEIR_KEYS_MAX: "lots" must be .*\\[wrong_type\\]$`),
     ])
     expect(exit).toBe('configuration')
   })
 
-  it('refuses a misspelled variable, which a node would only log', async () => {
-    const { exit, errors } = await check(pod('name: WEIR_KEY_MAX, value: "5000"'))
-    expect(errors).toMatch(/in.yaml:\d+:\d+ WEIR_KEY_MAX: .*did you mean WEIR_KEYS_MAX/)
+  it.each([
+    'value: "5000"',
+    'value: "$(KEYS)"',
+    'valueFrom: { secretKeyRef: { name: a, key: b } }',
+  ])('refuses a misspelled variable with %s, which a node would only log', async (value) => {
+    const { exit, errors } = await check(pod(`name: WEIR_KEY_MAX, ${value}`))
+    expect(errors).toMatch(/pod\/shop WEIR_KEY_MAX: .*did you mean WEIR_KEYS_MAX/)
     expect(exit).toBe('configuration')
   })
 
@@ -278,7 +264,6 @@ describe('weir rules check with variables', () => {
     ['valueFrom', pod('name: WEIR_KEYS_MAX, valueFrom: { secretKeyRef: { name: a, key: b } }')],
     ['the container of an application', pod(LOTS, 'name: shop, args: [serve]')],
     ['the container of another command', pod(LOTS, 'name: weir, args: [backup]')],
-    ['the variables of a parent chart', `env: { WEIR_KEYS_MAX: lots }\n${under('weir:', VALUES)}`],
   ])('accepts %s', async (_, text) => {
     expect(await check(text)).toMatchObject({ exit: 'ok' })
   })
