@@ -21,6 +21,8 @@ image:
 replicas: 3
 
 # A rules file, as text (--set-file rules=rules.yaml) or as YAML. By default two rules to try Weir.
+# Text reaches the nodes as it is. YAML passes through Helm, which merges the `rules` of several files of values,
+# sorts them, and reads `no` as false and the tier `2026.10` as 2026.1 unless they have quotes.
 # A change reaches the nodes within a minute or two, and they apply it while they run.
 # rules:
 #   version: 1

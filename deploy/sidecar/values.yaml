@@ -30,10 +30,6 @@ weir:
     # For each rule. 256Mi hold about 100,000 keys in all: docs/operation/overload.md#sizing.
     # A monthly quota needs room for three keys for each customer.
     WEIR_KEYS_MAX: 100000
-  rules:
-    version: 1
-    defaults: { on_partition: fair }
-    rules:
-      - name: per-user
-        limits: [{ rate: 100/m }]
-        overshoot: 25%
+  # Give your rules as `weir.rules` in a file of your own, or with --set-file weir.rules=rules.yaml.
+  # Do not write them here if another file may have rules, too: Helm merges the two.
+  # Without rules, those of templates/_rules.tpl apply.

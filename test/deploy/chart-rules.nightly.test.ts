@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync } from 'node:fs'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { parse, stringify } from 'yaml'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { loadRules } from '../../src/rules/loading/load.ts'
@@ -40,8 +41,12 @@ const CASES: readonly (readonly [name: string, values: string, expected: string]
   ['a date', withKey('2026-01-01'), 'for "2026-01-01"'],
   ['digits with an underscore', withKey('12_34'), '[wrong_type]'],
   ['a short hexadecimal text', withKey('"0x52"'), 'for "0x52"'],
-  ['a long hexadecimal text', withKey('"0x52908400098527886E0F70300698"'), '[wrong_type]'],
-  ['a hash that looks like a huge number', withKey('"12e4567"'), '[wrong_type]'],
+  [
+    'a long hexadecimal text',
+    withKey('"0x52908400098527886E0F70300698"'),
+    'for "0x52908400098527886E0F70300698"',
+  ],
+  ['a hash that looks like a huge number', withKey('"12e4567"'), 'for "12e4567"'],
   ['a million', withBurst('1000000'), 'burst 1000000'],
   ['an exponent', withBurst('1e6'), 'burst 1000000'],
   ['underscores', withBurst('1_000'), 'burst 1000'],
@@ -179,5 +184,63 @@ describe.each([
     const result = checkRendered(chart, valuesOf(values))
     expect(result.stdout + result.stderr).toMatch(output)
     expect(result.status).toBe(status)
+  })
+})
+
+describe.each([
+  ["Weir's chart", CHART, ''],
+  ['the example', EXAMPLE, 'weir.'],
+])('%s', (_, chart, prefix) => {
+  const withValues = (rules: unknown) => {
+    const values = prefix === '' ? { rules } : { weir: { rules } }
+    return ['--values', write('given.yaml', stringify(values))]
+  }
+  const WAYS = {
+    values: withValues,
+    'text in values': (rules: unknown) => withValues(stringify(rules)),
+    '--set-json': (rules: unknown) => ['--set-json', `${prefix}rules=${JSON.stringify(rules)}`],
+    '--set-file': (rules: unknown) => withFile(stringify(rules)),
+  }
+  const withFile = (text: string) => ['--set-file', `${prefix}rules=${write('given.yaml', text)}`]
+
+  function mountedRules(flags: readonly string[]): unknown {
+    const { status, stdout, stderr } = helm('template', 'weir', chart, ...flags)
+    if (status !== 0) throw new Error(stderr)
+    expect(stderr).not.toMatch(/warning/i)
+    const configMap = manifestsIn(stdout).find(({ metadata }) => metadata.name === 'weir-rules')
+    return parse(configMap?.data?.['rules.yaml'] ?? '')
+  }
+
+  const login = { name: 'login', limits: [{ rate: '5/h' }] }
+  const overrideOf = (key: string) => ({ rule: 'login', key, limits: 'unlimited' })
+  const GIVEN = [
+    { version: 1, rules: [login] },
+    { version: 1, defaults: { mode: 'shadow' }, rules: [login] },
+    { version: 1, rules: [login], overrides: [overrideOf(`0x${'52'.repeat(20)}`)] },
+    { version: 1, rules: [login], overrides: [overrideOf('12e4567'), overrideOf('<a&b>')] },
+    { version: 1, rulse: [login] },
+    { rules: [login] },
+  ]
+
+  test.for(Object.entries(WAYS))('gives the nodes exactly the rules of %s', ([, flagsFor]) => {
+    for (const rules of GIVEN) expect(mountedRules(flagsFor(rules))).toEqual(rules)
+  })
+
+  test('keeps the order of descriptors in text, and refuses values that Helm sorts', () => {
+    const match = { domain: 'gateway', descriptor: { user: '*', path: '*' } }
+    const rules = { version: 1, rules: [{ ...login, key: '{rule}', match }] }
+    expect(JSON.stringify(mountedRules(WAYS['--set-file'](rules)))).toBe(JSON.stringify(rules))
+    expect(() => mountedRules(withValues(rules))).toThrow(
+      /descriptors of the rule login.*--set-file/,
+    )
+  })
+
+  test('does not replace an empty file by its own rules', () => {
+    expect(() => mountedRules(withFile(''))).toThrow('rules: the text is empty')
+  })
+
+  test('has its own rules if it gets none', () => {
+    const names = prefix === '' ? ['demo', 'login'] : ['per-user']
+    expect(mountedRules([])).toMatchObject({ version: 1, rules: names.map((name) => ({ name })) })
   })
 })

@@ -20,13 +20,7 @@ const templates = readdirSync(join(CHART, 'templates'))
   .join('\n')
 
 /** Values without a default. */
-const OPTIONAL = [
-  'rules',
-  'rules.rules',
-  'sidecar.applicationPorts',
-  'sidecar.waitSeconds',
-  'pod.affinity',
-]
+const OPTIONAL = ['rules', 'sidecar.applicationPorts', 'sidecar.waitSeconds', 'pod.affinity']
 
 function valueAt(path: string): unknown {
   return path.split('.').reduce((value, name) => value?.[name], values)

@@ -1,20 +1,3 @@
-{{- define "weir.rules" -}}
-{{- if not .Values.rules }}
-{{- .Files.Get "files/rules.yaml" }}
-{{- else if kindIs "string" .Values.rules }}
-{{- /* `nindent` knows only LF. */}}
-{{- .Values.rules | replace "\r\n" "\n" | replace "\r" "\n" }}
-{{- else }}
-{{- /* Helm reads `off` as false. */}}
-{{- $file := deepCopy .Values.rules }}
-{{- $rules := kindIs "slice" $file.rules | ternary $file.rules list }}
-{{- range append $rules $file.defaults }}
-{{- if and (kindIs "map" .) (eq (toJson .mode) "false") }}{{ $_ := set . "mode" "off" }}{{ end }}
-{{- end }}
-{{- toYaml $file }}
-{{- end }}
-{{- end }}
-
 {{- /* Ends with an error if values contradict each other. The schema checks each one alone. */}}
 {{- define "weir.check" }}
 {{- if not (hasKey .Values "checkRules") }}

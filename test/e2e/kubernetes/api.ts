@@ -54,7 +54,10 @@ export class Api {
       { name: 'steady', limits: [{ rate }], overshoot: '25%' },
       { name: 'quota', limits: [{ rate: `${QUOTA}/d`, burst: QUOTA }] },
     ]
-    const values = { image: 'api:local', weir: { sidecar, rules: { rules } } }
+    const values = {
+      image: 'api:local',
+      weir: { sidecar, rules: { version: 1, defaults: { on_partition: 'fair' }, rules } },
+    }
     const items = renderExample(stringify(values)).manifests
     const list = JSON.stringify({ kind: 'List', apiVersion: 'v1', items })
     // The machines have too few cores for the requests of all tests.

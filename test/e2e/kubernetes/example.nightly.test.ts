@@ -39,7 +39,9 @@ async function deploy(context: TestContext, resources = weir.resources): Promise
   const release = await Release.prepare(cluster, context)
   const folder = mkdtempSync(join(cluster.folder, 'example-'))
   copyExample(folder)
-  const rules = { ...weir.rules, rules: [...weir.rules.rules, ...parse(RULES).rules.rules] }
+  const perUser = { name: 'per-user', limits: [{ rate: '100/m' }], overshoot: '25%' }
+  const defaults = { on_partition: 'fair' }
+  const rules = { version: 1, defaults, rules: [perUser, ...parse(RULES).rules.rules] }
   const values = { ...application, weir: { ...weir, rules, resources } }
   writeFileSync(join(folder, 'values.yaml'), stringify(values))
   await release.kubectl('delete', 'secret/weir-cluster-key')
