@@ -18,12 +18,12 @@ import {
   type Verdict,
 } from './frozen.ts'
 import { messagesOf } from './messages.ts'
-import { RELEASES, releasesSince, samplesOf } from './samples.ts'
+import { framesOf, RELEASES_WITH_FRAMES, releasesSince, samplesOf } from './samples.ts'
 
 // Nodes of neighbouring releases form one cluster, so each reads what the other writes.
 
-describe.each(RELEASES)('a frame of release %s', (release) => {
-  const { protocolVersion, frames, leanFrames, digest, broadcasts } = samplesOf(release)
+describe.each(RELEASES_WITH_FRAMES)('a frame of release %s', (release) => {
+  const { protocolVersion, frames, leanFrames, digest, broadcasts } = framesOf(release)
   const { full, lean } = messagesOf(release)
   // Nodes only read the frames of earlier versions, in snapshots.
   const isWritten = protocolVersion >= OLDEST_PROTOCOL_VERSION

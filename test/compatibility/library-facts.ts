@@ -5,6 +5,7 @@ import {
   SymbolFlags,
   type Type,
 } from 'typescript/unstable/sync'
+import { alongPath, type Fact, inside, type Part, topPart } from './fact.ts'
 import { compile } from './surface/compiler.ts'
 
 const EXPORT = /^export (\S+) ([\w$]+): (\w+)(?: = (.+))?/
@@ -28,7 +29,7 @@ export function exportedNames(lines: readonly string[]): Set<string> {
  * type names in `known` occur. Other types are described where they are used, because their names can
  * change. The same applies to names of parameters.
  */
-export function libraryFacts(lines: readonly string[], known: ReadonlySet<string>): string[] {
+export function libraryFacts(lines: readonly string[], known: ReadonlySet<string>): Fact[] {
   return compile([FILE], { [FILE]: declarationsOf(lines) }, ({ program, checker }) => {
     const file = program.getSourceFile(FILE)
     const first = file && namesIn(checker.getSymbolAtLocation(file)).get('First')
@@ -46,7 +47,10 @@ export function libraryFacts(lines: readonly string[], known: ReadonlySet<string
     const factsOf = createDescriber(checker, new Map(imported), new Map(intersections))
     return lines.flatMap((line) => {
       const [, entry, name = '', kind, declared = name] = EXPORT.exec(line) ?? []
-      if (entry === undefined) return /^(export|augment) /.test(line) ? [line] : []
+      if (entry === undefined) {
+        const [, path] = /^(?:export|augment) (\S+)/.exec(line) ?? []
+        return path === undefined ? [] : [{ text: line, parts: [topPart(path)] }]
+      }
       const later = entry === 'weir/fastify' ? namesIn(second).get(declared) : undefined
       const symbol = later ?? namesIn(first).get(declared)
       if (symbol === undefined) throw new Error(`the list does not declare ${declared}`)
@@ -58,9 +62,22 @@ export function libraryFacts(lines: readonly string[], known: ReadonlySet<string
       const facts = types.flatMap((type) => (type ? factsOf(type) : []))
       // Programs use interfaces and types in the same way.
       const word = kind === 'interface' ? 'type' : kind
-      return [`${word} ${name} of ${entry}`, ...facts.map((fact) => name + fact)]
+      const owners = [topPart(entry), topPart(name)]
+      return [
+        { text: `${word} ${name} of ${entry}`, parts: [...owners, topPart(`${name} of ${entry}`)] },
+        ...facts.map((fact) => factInside(owners, fact, known)),
+      ]
     })
   })
+}
+
+/** `fact`: a path within an export, and what holds there, as in `.check(0).key: string`. */
+function factInside(owners: readonly Part[], fact: string, known: ReadonlySet<string>): Fact {
+  const [, path = '', type = ''] = /^([^ :]*)(?:: (.*))?/.exec(fact) ?? []
+  const text = `${owners.at(-1)?.name}${fact}`
+  const parts = alongPath(owners, path)
+  if (type.startsWith('"')) return { text, parts: inside(parts, ': ', type.slice(1, -1)) }
+  return known.has(type) ? { text, parts, type: topPart(type) } : { text, parts }
 }
 
 function namesIn(scope: Name | undefined): ReadonlyMap<string, Name> {
@@ -71,7 +88,7 @@ function namesIn(scope: Name | undefined): ReadonlyMap<string, Name> {
  * Two files can declare the same name. The second declarations are in a scope of their own. They
  * belong to `weir/fastify`, or are used in the places below.
  */
-export function declarationsOf(lines: readonly string[]): string {
+function declarationsOf(lines: readonly string[]): string {
   const text = lines
     .slice(lines.indexOf('') + 1)
     .join('\n')

@@ -420,31 +420,25 @@ const ONLY_OBJECTION_AND_SEAT: readonly Message[] = [
   },
 ]
 
-/** The messages of a release, and others without their optional fields. */
+/** The messages of the first release or of the last one, and others without their optional fields. */
 export function messagesOf(release: string): {
   readonly full: readonly Message[]
   readonly lean: readonly Message[]
 } {
   if (release === '0.1.0') return { full: MESSAGES, lean: LEAN_MESSAGES }
   const full = [...MESSAGES.map(withAdditions), ...ADDITIONS]
-  const lean = [...LEAN_MESSAGES, ...LEAN_ADDITIONS]
-  if (release === '0.2.0') return { full, lean }
-  const withRegions = [...full.map(withRegionsAndModifiers), ...ALLOTMENT_MESSAGES]
-  if (release === '0.3.0') return { full: withRegions, lean: [...lean, WITHOUT_REGION] }
-  const withSettlements = withRegions.map(withSettlementsAndLimitsIds)
-  const withRecalls = [...lean, WITHOUT_REGION, RECALLS]
-  if (release === '0.4.0') return { full: withSettlements, lean: withRecalls }
-  const withFleets = withSettlements.map(withFleetsAndPlans)
-  const withHandOver = [...withRecalls, ONLY_ZONE, ...HAND_OVER, ...KEY_FETCH]
-  if (release === '0.5.0') return { full: withFleets, lean: withHandOver }
-  const withOvershoot = [...withFleets.map(withDoubtsAndEndedPeriods), OVERSHOOT_SYNC]
-  const withStages = [...withHandOver, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER]
-  if (release === '0.6.0') return { full: withOvershoot, lean: withStages }
-  const withFairness = withOvershoot.map(withFairnessAndLevels)
-  const withExtents = [...withStages, ...LATER_EXTENTS, ONLY_REFUSED_KEYS]
-  if (release === '0.7.0') return { full: withFairness, lean: withExtents }
-  return {
-    full: withFairness.map(withObjectionsAndSeats),
-    lean: [...withExtents, ...ONLY_OBJECTION_AND_SEAT],
-  }
+    .map(withRegionsAndModifiers)
+    .concat(ALLOTMENT_MESSAGES)
+    .map(withSettlementsAndLimitsIds)
+    .map(withFleetsAndPlans)
+    .map(withDoubtsAndEndedPeriods)
+    .concat(OVERSHOOT_SYNC)
+    .map(withFairnessAndLevels)
+    .map(withObjectionsAndSeats)
+  const lean = [
+    ...[...LEAN_MESSAGES, ...LEAN_ADDITIONS, WITHOUT_REGION, RECALLS, ONLY_ZONE],
+    ...[...HAND_OVER, ...KEY_FETCH, ...LATER_STAGES, ONLY_DRAINING, ...NUMBERED_HAND_OVER],
+    ...[...LATER_EXTENTS, ONLY_REFUSED_KEYS, ...ONLY_OBJECTION_AND_SEAT],
+  ]
+  return { full, lean }
 }

@@ -1,15 +1,16 @@
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { endOfStartWait } from '../../src/cli/server/start-wait.ts'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
-import { createNode, type NodeOptions, OLDEST_PROTOCOL_VERSION, offersOf } from './frozen.ts'
+import { createNode, type NodeOptions, offersOf } from './frozen.ts'
 import { openNode } from './released-node.ts'
-import { LAST_RELEASE, RELEASES, releasesSince, samplesOf } from './samples.ts'
+import { framesOf, LAST_RELEASE, RELEASES, releasesSince, samplesOf } from './samples.ts'
 import { CLUSTER_NAME, CUSTOMER, CUSTOMER_USE, FIRST_MS, SECOND_MS } from './scenario.ts'
 
 // Nodes that start with the files of a release are the same members and know the same counts.
@@ -62,17 +63,14 @@ describe.each(RELEASES)('a node of a cluster, with the files of release %s', (re
   })
 })
 
-test('a node offers its peers the protocols and the gossip topic of each release', async () => {
+test('a node offers its peers the protocol and the gossip topic of the last release', async () => {
   const secretFile = samplesOf(LAST_RELEASE).pathOf('secret.key')
   const node = await start(LAST_RELEASE, { cluster: { name: CLUSTER_NAME, secretFile } })
   onTestFinished(() => node.close())
   const topic = '/payments/rl/1/delta'
   const { protocols, topics } = await offersOf(node.peerAddresses[0] ?? '', { secretFile, topic })
-  for (const release of RELEASES) {
-    const version = Math.max(samplesOf(release).protocolVersion, OLDEST_PROTOCOL_VERSION)
-    expect(protocols).toContain(`/weir/frames/${version}//payments/rl/1/delta`)
-    expect(protocols).toContain(`/weir/shortcut/${version}//payments/rl/1/delta`)
-  }
+  const { protocolVersion } = framesOf(LAST_RELEASE)
+  expect(protocols).toContain(`/weir/frames/${protocolVersion}//payments/rl/1/delta`)
   expect(topics).toEqual([topic])
 })
 
@@ -151,11 +149,26 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
 
   test('reads the rules file and gives its rules the same version and names', () => {
     expect(node.status().rules.version).toBe(rulesVersion)
-    // Release 0.1.0 has a rule for each override.
-    const { coreRules } = release === '0.1.0' ? node.book.withOverridesAsRules(true) : node.book
-    expect(coreRules.map(({ name }) => name)).toEqual(ruleNames)
+    // Release 0.1.0 has a counter for each override. Now that with the name of the rule counts its keys.
+    const expected =
+      release === '0.1.0'
+        ? ruleNames.map((name) => name.replace(/^per-api-key!.*/, 'per-api-key'))
+        : ruleNames
+    expect(node.book.coreRules.map(({ name }) => name)).toEqual(expected)
   })
 })
+
+test.each(releasesSince('0.8.0'))(
+  'the start wait has begun with the first start of release %s',
+  async (release) => {
+    const { folder } = folderOfTest()
+    const file = join(folder, 'first-start')
+    copyFileSync(samplesOf(release).pathOf('first-start'), file)
+    // Git does not keep the time of a file.
+    utimesSync(file, new Date(FIRST_MS), new Date(FIRST_MS))
+    expect(await endOfStartWait(30_000, folder)).toBeLessThan(0)
+  },
+)
 
 test.each(releasesSince('0.4.0'))(
   'debts, permits and carried use of release %s count once',

@@ -35,10 +35,6 @@ export function samplesOf(release: string) {
         (readonly Ring[])?,
       ]
     >('rings.json')
-  const [frames, leanFrames, digest, broadcasts = []] =
-    json<readonly [readonly string[], readonly string[], string, (readonly string[])?]>(
-      'frames.json',
-    )
   const [peerId, rulesVersion, ruleNames, reservations] =
     json<readonly [string, string, readonly string[], readonly [...Three, string?]]>(
       'identifiers.json',
@@ -54,15 +50,29 @@ export function samplesOf(release: string) {
     rings,
     weightsDigest,
     ringsWithCapacities,
-    /** A frame is an array, and its first item is the version. */
-    protocolVersion: Number.parseInt(digest.slice(2, 4), 16),
-    frames,
-    leanFrames,
-    digest,
-    broadcasts,
     peerId,
     rulesVersion,
     ruleNames,
     reservations,
   }
+}
+
+/** Snapshots have frames of the first release, and peers send those of the last one. */
+export const RELEASES_WITH_FRAMES = ['0.1.0', LAST_RELEASE] as const
+
+export function framesOf(release: string) {
+  const [frames, leanFrames, digest, broadcasts = []] =
+    samplesOf(release).json<
+      readonly [readonly string[], readonly string[], string, (readonly string[])?]
+    >('frames.json')
+  // A frame is an array, and its first item is the version.
+  const protocolVersion = Number.parseInt(digest.slice(2, 4), 16)
+  return { protocolVersion, frames, leanFrames, digest, broadcasts }
+}
+
+/** The lines of a list of the last release's public surface. */
+export function releasedList(name: string): string[] {
+  return readFileSync(join(FOLDER, LAST_RELEASE, `${name}.txt`), 'utf8')
+    .trimEnd()
+    .split('\n')
 }
