@@ -31,7 +31,6 @@ import {
 } from '../guard/preflights.ts'
 import { reportRejection, reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
-import { UnreportedPermits } from '../guard/unreported-permits.ts'
 import { usedTokens } from '../guard/used-tokens.ts'
 import { WarningLog } from '../guard/warnings.ts'
 import {
@@ -100,12 +99,10 @@ class FetchGuard {
   readonly #origins = new AllowedOrigins(this.#warnings)
   readonly #listedOrigins: ReadonlySet<string>
   readonly #preflights = new Preflights(this.#warnings)
-  readonly #permits: UnreportedPermits
 
   constructor(options: RateLimitOptions) {
     this.#options = options
     this.#listedOrigins = originSet(options.origins)
-    this.#permits = new UnreportedPermits(options.client, this.#warnings)
   }
 
   async handle(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
@@ -196,7 +193,7 @@ class FetchGuard {
     const { client, rule, maxWaitMs } = this.#options
     let answer: ReserveAnswer
     try {
-      answer = await this.#permits.mark(check, await this.#ask(request, check, count))
+      answer = await this.#ask(request, check, count)
     } catch (error) {
       const denial = costDenial(error, [check], this.#warnings)
       if (denial !== undefined) return this.#deny(request, denial)

@@ -1,5 +1,4 @@
 import type { Step } from '../client/client.ts'
-import { WeirRequestError } from '../client/request-error.ts'
 import {
   type Adjust,
   hasOneLimit,
@@ -16,21 +15,13 @@ export interface TokenReturn {
   readonly warnings: WarningLog
   /** Gets each correction that is sent for a step. */
   readonly onSent?: (step: Step, correction: Promise<unknown>) => void
-  /** For apps that may return permits themselves. */
-  readonly permits?: {
-    hold(step: Step): void
-    /** False if the app has returned the permit. */
-    end(step: Step): boolean
-    /** Gets the refund of a rule that has only permits. */
-    verify(step: Step, refund: ReturnType<Adjust>): void
-  }
 }
 
 /** The permits and reserved tokens that an allowed request holds until its handler has ended. */
 export class HeldTokens {
   readonly #steps: readonly Step[]
   /** The steps that have taken a permit. */
-  readonly permits: readonly Step[]
+  readonly #permits: readonly Step[]
   readonly #settle: Settle | undefined
   readonly #policies: string | undefined
   readonly #target: TokenReturn
@@ -57,11 +48,10 @@ export class HeldTokens {
     target: TokenReturn,
   ) {
     this.#steps = steps
-    this.permits = permits
+    this.#permits = permits
     this.#settle = settle
     this.#policies = policies
     this.#target = target
-    for (const step of permits) target.permits?.hold(step)
   }
 
   /**
@@ -78,11 +68,10 @@ export class HeldTokens {
 
   #correct(used: UsedTokens | undefined): Promise<unknown>[] {
     const settle = this.#settle
-    const permits = this.permits.filter((step) => this.#target.permits?.end(step) !== false)
-    if (settle === undefined) return permits.map((step) => this.#track([step], this.#refund(step)))
-    // A settlement would return the permit again.
-    if (this.#steps.length === 1 && permits.length < this.permits.length) return []
-    if (this.permits.length > 0) {
+    if (settle === undefined) {
+      return this.#permits.map((step) => this.#track([step], this.#target.adjust('refund', step)))
+    }
+    if (this.#permits.length > 0) {
       return [this.#track(this.#steps, this.#settleWithPermits(settle, used ?? {}))]
     }
     return used === undefined ? [] : [this.#track(this.#steps, settle(used))]
@@ -91,21 +80,15 @@ export class HeldTokens {
   #take(costs: readonly number[]): Promise<unknown>[] {
     return this.#steps.flatMap((step, at) => {
       const cost = costs[at] ?? 0
-      if (cost <= 0 || this.permits.includes(step)) return []
+      if (cost <= 0 || this.#permits.includes(step)) return []
       return this.#track([step], this.#target.adjust('penalty', { ...step, cost }))
     })
-  }
-
-  #refund(step: Step): Promise<unknown> {
-    const refund = this.#target.adjust('refund', step)
-    if (this.#hasOnlyPermits(step)) this.#target.permits?.verify(step, refund)
-    return refund
   }
 
   async #settleWithPermits(settle: Settle, used: UsedTokens): Promise<void> {
     try {
       const costs = this.#withoutPermits(used)
-      const unused = this.permits.filter((step) => this.#hasUnusedTokens(step, used))
+      const unused = this.#permits.filter((step) => this.#hasUnusedTokens(step, used))
       if (unused.length === 0 || (typeof costs === 'number' && costs > 0)) await settle(costs)
       else await this.#settleUnused(settle, costs, unused, used)
     } catch (error) {
@@ -124,20 +107,12 @@ export class HeldTokens {
   ): Promise<void> {
     const plain = typeof costs === 'number' ? this.#steps.map(({ rule }) => [rule, 0]) : []
     const named = unused.map((step) => [`${step.rule}/tokens`, tokensOf(step, used)])
-    try {
-      await settle(Object.fromEntries([...plain, ...Object.entries(costs), ...named]))
-    } catch (error) {
-      if (!(error instanceof WeirRequestError)) throw error
-      await settle(costs)
-      this.#target.warnings.once(
-        `If the rule "${unused[0]?.rule}" has other limits beside its permits, "count" cannot return their tokens, because a node runs release 0.4.0: upgrade the nodes, or put the limits into two rules.`,
-      )
-    }
+    await settle(Object.fromEntries([...plain, ...Object.entries(costs), ...named]))
   }
 
   #hasUnusedTokens(step: Step, used: UsedTokens): boolean {
     if (this.#hasOnlyPermits(step)) return false
-    const isForOthers = typeof used === 'number' && this.permits.length < this.#steps.length
+    const isForOthers = typeof used === 'number' && this.#permits.length < this.#steps.length
     if (isForOthers && used > 0) return false
     const tokens = tokensOf(step, used)
     return step.cost === undefined ? tokens !== 1 : tokens < step.cost
@@ -151,7 +126,7 @@ export class HeldTokens {
   /** A settlement returns the permits of the rules that it does not name. */
   #withoutPermits(used: UsedTokens): UsedTokens {
     if (used === 0) return 0
-    const others = this.#steps.filter((step) => !this.permits.includes(step))
+    const others = this.#steps.filter((step) => !this.#permits.includes(step))
     const meant = others.length > 0 ? others : this.#steps
     // The node says why one number does not fit steps of different costs.
     if (typeof used === 'number' && new Set(meant.map(({ cost }) => cost)).size > 1) return used
@@ -164,7 +139,7 @@ export class HeldTokens {
       this.#hasOnlyPermits(step) || tokens <= tokensOf(step, undefined)
     const named = entries.filter(
       ([rule, tokens]) =>
-        !this.permits.some((step) => step.rule === rule && isNotNeeded(step, tokens)),
+        !this.#permits.some((step) => step.rule === rule && isNotNeeded(step, tokens)),
     )
     return named.length === 0 && others.length === 0 ? 0 : Object.fromEntries(named)
   }

@@ -17,7 +17,7 @@ import type { JointNodeCalls, RunningNode } from '../../runtime/node-api.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client, JointClient, Step, StepsCheck } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
-import { firstStepOf, isJoint } from '../client/request-body.ts'
+import { isJoint } from '../client/request-body.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import {
   type Adjust,
@@ -27,8 +27,6 @@ import {
   settleWith,
   type UsedTokens,
 } from '../guard/limiter-result.ts'
-import type { UnreportedPermits } from '../guard/unreported-permits.ts'
-import { hidden } from './app-calls/watch-calls.ts'
 
 interface Reporting {
   report(report: LoadReport): unknown
@@ -75,19 +73,12 @@ export interface AdapterOptions {
 export function createLimiterAdapter(
   source: Source,
   { headers: family, priority }: AdapterOptions,
-  permits: UnreportedPermits,
 ): LimiterAdapter {
   // The types of `Source` do not require joint checks, because programs implement them. Only the
   // option `all` leads to such calls.
-  const adapter =
-    source.client === undefined
-      ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
-      : createClientAdapter(source.client as JointLimiterClient, family, priority, permits)
-  return {
-    check: (check, context) => hidden(() => adapter.check(check, context)),
-    reserve: (check, context) => hidden(() => adapter.reserve(check, context)),
-    adjust: (action, step) => hidden(() => adapter.adjust(action, step)),
-  }
+  return source.client === undefined
+    ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
+    : createClientAdapter(source.client as JointLimiterClient, family, priority)
 }
 
 type JointLimiterClient = Pick<JointClient, 'check'> & Partial<JointClient>
@@ -99,7 +90,6 @@ function createClientAdapter(
   client: JointLimiterClient,
   family: HeaderFamily | undefined,
   priority: Priority | undefined,
-  permits: UnreportedPermits,
 ): LimiterAdapter {
   const ofLimit = priority === undefined ? undefined : { priority }
   const optionsOf = (traceparent: string | undefined) => {
@@ -112,8 +102,7 @@ function createClientAdapter(
         signal === undefined || client.slot === undefined
           ? client.check(check, callOptions)
           : client.slot({ ...check, maxWaitMs: check.maxWaitMs ?? 0 }, { ...callOptions, signal })
-      const marked = permits.mark(firstStepOf(check), await answer)
-      return fromClientAnswer(marked instanceof Promise ? await marked : marked, family)
+      return fromClientAnswer(await answer, family)
     },
     async reserve(check, { signal, traceparent }) {
       const callOptions = optionsOf(traceparent)
@@ -122,7 +111,7 @@ function createClientAdapter(
         { ...check, forMs: RESERVATION_MS_MAX },
         signal === undefined ? callOptions : { ...callOptions, signal },
       )
-      const result = fromClientAnswer(await permits.mark(firstStepOf(check), answer), family)
+      const result = fromClientAnswer(answer, family)
       return { ...result, settle: settleWith(client, reservation) }
     },
     adjust: adjustWith(client),

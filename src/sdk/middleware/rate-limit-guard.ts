@@ -23,7 +23,6 @@ import { Preflights, preflightAnswer, unlessItFails } from '../guard/preflights.
 import { reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
 import { type CountedRequest, usedTokens } from '../guard/used-tokens.ts'
-import { runAsHolder } from './app-calls/permit-ledger.ts'
 import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
@@ -91,18 +90,17 @@ export class RateLimitGuard<Request extends object> {
   ) {
     this.#options = options
     const state = LimiterState.of(source)
-    this.#limiter = createLimiterAdapter(source, options, state.unreportedPermits)
+    this.#limiter = createLimiterAdapter(source, options)
     this.#limiterState = state
     this.#tokenReturn = {
       adjust: this.#limiter.adjust,
       warnings: state.warnings,
       onSent: (step, correction) => state.settlements.add(step, correction),
-      permits: state.permits,
     }
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
     this.#proxyTrust = new ProxyTrust(warnings)
-    this.#steps = new RequestSteps(options, this.#proxyTrust, state.addresses)
+    this.#steps = new RequestSteps(options, this.#proxyTrust)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
     const limiter = source.client ?? source.node
     this.#preflights = preflights
@@ -153,9 +151,7 @@ export class RateLimitGuard<Request extends object> {
     const steps = stepsOf(prepared)
     const context = { traceparent: traceparentOf(request) }
     const check = (asked: readonly Step[]) => this.#limiter.check(this.#checkOf(asked), context)
-    const ask = () =>
-      whenKnown(this.#preflights.ask(steps, check), (one) => one && forPreflight(one))
-    return whenKnown(this.#withPlainAddresses(steps, ask), (given): GuardResult => {
+    return whenKnown(this.#preflights.ask(steps, check), (given): GuardResult => {
       const result = given && this.#receive(request, forPreflight(given))
       if (result?.answer.allowed === false) return limitDenial(result)
       return this.#preflights.admit(steps, addressOf(request)) ?? NOT_LIMITED
@@ -182,7 +178,7 @@ export class RateLimitGuard<Request extends object> {
     const toResult = (result: LimiterResult | undefined) =>
       result === undefined ? ABANDONED : this.#toGuardResult(request, steps, result)
     try {
-      const result = whenKnown(settled, () => this.#withPlainAddresses(steps, ask))
+      const result = whenKnown(settled, ask)
       if (!(result instanceof Promise)) return toResult(result)
       return result.then(toResult, (error) => this.#denyCost(error, steps))
     } catch (error) {
@@ -202,9 +198,7 @@ export class RateLimitGuard<Request extends object> {
   ): void {
     if (!isPreflightRequest(counted.request)) this.#preflights.earn(addressOf(counted.request))
     this.#follow(result, raw, counted)
-    const permits = result.held?.permits
-    if (!permits?.length) next()
-    else runAsHolder(permits, raw, next)
+    next()
   }
 
   #follow<Response extends { readonly statusCode: number }>(
@@ -238,36 +232,6 @@ export class RateLimitGuard<Request extends object> {
 
   #hold(steps: readonly Step[], result: LimiterResult): HeldTokens | undefined {
     return HeldTokens.of(steps, result, this.#tokenReturn)
-  }
-
-  /** Denies a request whose plain address is blocked. Both questions are sent at once. */
-  #withPlainAddresses(
-    steps: readonly Step[],
-    ask: () => Awaitable<LimiterResult | undefined>,
-  ): Awaitable<LimiterResult | undefined> {
-    const finding = this.#limiterState.addresses.findRefused(steps, this.#limiter.adjust)
-    if (finding === undefined) return ask()
-    return Promise.all([ask(), finding]).then(async ([result, refused]) => {
-      if (refused === undefined || !result?.answer.allowed) return result
-      const denial = await this.#limiter.check(refused, {})
-      if (denial.answer.allowed) {
-        void this.#hold([refused], denial)?.release()
-        return result
-      }
-      await this.#undo(steps, result)
-      return denial
-    })
-  }
-
-  /** Returns all that an allowed check has taken. */
-  async #undo(steps: readonly Step[], result: LimiterResult): Promise<void> {
-    const { answer, settle } = result
-    if (answer.failure !== undefined) return
-    const isHeld = (at: number) => settle !== undefined || (answer.steps?.[at] ?? answer).permit
-    const refunds = steps.flatMap((step, at) =>
-      isHeld(at) ? [] : this.#limiter.adjust('refund', step),
-    )
-    await Promise.allSettled([...refunds, this.#hold(steps, result)?.release(0)])
   }
 
   #ask(check: Check | StepsCheck, context: RequestContext): Awaitable<LimiterResult> {

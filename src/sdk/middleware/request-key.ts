@@ -30,7 +30,7 @@ export function normalizeKey(value: unknown, request: AddressedRequest): string 
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
 }
 
-export function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): boolean {
+function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): boolean {
   return key === (ip ?? socket?.remoteAddress)
 }
 

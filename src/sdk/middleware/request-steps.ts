@@ -1,11 +1,9 @@
 import { descriptorTexts } from '../../base/descriptor-values.ts'
-import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { Step } from '../client/client.ts'
 import { keylessStep, unlessItFails } from '../guard/preflights.ts'
-import type { PlainAddresses } from './app-calls/plain-addresses.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
 import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
-import { clientNetworkKey, isOwnAddress, isPreflightRequest, normalizeKey } from './request-key.ts'
+import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
 
 /** The options that say which rules apply. With `all`, the others are the defaults of its steps. */
 type RuleOptions<Request> = Omit<StepOptions<Request>, 'rule'> & {
@@ -30,9 +28,8 @@ export class RequestSteps<Request extends object> {
   readonly #steps: readonly StepOptions<Request>[]
   readonly #skipsMissingKey: boolean
   readonly #proxyTrust: ProxyTrust
-  readonly #addresses: PlainAddresses
 
-  constructor(options: RuleOptions<Request>, proxyTrust: ProxyTrust, addresses: PlainAddresses) {
+  constructor(options: RuleOptions<Request>, proxyTrust: ProxyTrust) {
     const { rule = '', all = [{ rule }] } = options
     this.#steps = all.map((step) => ({
       rule: step.rule,
@@ -45,7 +42,6 @@ export class RequestSteps<Request extends object> {
     this.callsApp = this.#steps.flatMap(Object.values).some((value) => typeof value === 'function')
     this.#skipsMissingKey = options.onMissingKey === 'skip'
     this.#proxyTrust = proxyTrust
-    this.#addresses = addresses
   }
 
   /** Leaves out the steps that have no key and do not need one. */
@@ -75,10 +71,7 @@ export class RequestSteps<Request extends object> {
         ? unlessItFails(() => this.#toStep({ ...options, cost: 0 }, request, key))
         : this.#toStep(options, request, key)
       return whenKnown(built, (complete) => {
-        const step = complete ?? keylessStep(rule, normalizeKey(key, request))
-        const address = isOwnAddress(key, request) ? canonicalAddress(key) : undefined
-        if (address !== undefined) this.#addresses.note(step, address)
-        steps.push(step)
+        steps.push(complete ?? keylessStep(rule, normalizeKey(key, request)))
         return this.#addFrom(index + 1, request, steps)
       })
     })

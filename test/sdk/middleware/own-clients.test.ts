@@ -38,28 +38,13 @@ describe.each(apps)('%s', (_framework, start) => {
     expect(await warnings.read()).not.toContainEqual(expect.stringContaining('Requests pass'))
   })
 
-  type Methods = Record<string | symbol, (...args: unknown[]) => unknown>
-  const forward: ProxyHandler<Methods> = {
-    get: (target, name) => target[name] && ((...args: unknown[]) => target[name]?.(...args)),
-  }
-  const refuse = () => {
-    throw new Error('read only')
-  }
-
-  test.each([
-    ['finds each method when it is called', forward],
-    ['throws on changes', { ...forward, set: refuse }],
-  ])('works with a proxy of the client that %s', async (_, handler) => {
-    const inner = openClient((await startServers()).url) as unknown as Methods
-    const client = new Proxy(inner, handler) as unknown as Client
+  test('leaves the methods of the client as they are', async () => {
+    const client = openClient((await startServers()).url)
+    const { check, refund } = client
     expect(await statuses(await start({ client, rule }), 4)).toEqual([200, 200, 200, 429])
+    expect(client.check).toBe(check)
+    expect(client.refund).toBe(refund)
   })
-})
-
-test("a client's own method `adjust` keeps its arguments", async () => {
-  const client = { ...failingClient(), adjust: (...args: unknown[]) => args }
-  await apps[1]?.[1]({ client, rule })
-  expect(client.adjust(1, 2, 3)).toEqual([1, 2, 3])
 })
 
 test('weir/fetch reports that a client of the app fails', async () => {

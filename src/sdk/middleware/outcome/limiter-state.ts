@@ -1,8 +1,4 @@
 import type { Check } from '../../client/client.ts'
-import { UnreportedPermits } from '../../guard/unreported-permits.ts'
-import { PermitLedger } from '../app-calls/permit-ledger.ts'
-import { PlainAddresses } from '../app-calls/plain-addresses.ts'
-import { watchCalls } from '../app-calls/watch-calls.ts'
 import type { Source } from '../limiter-adapter.ts'
 import { Warnings } from '../warnings.ts'
 
@@ -11,26 +7,10 @@ export class LimiterState {
   /** For failures of the limiter, which all its limits notice at once. */
   readonly warnings = new Warnings()
   readonly settlements = new PendingSettlements()
-  readonly permits = new PermitLedger(this.warnings)
-  readonly addresses: PlainAddresses
-  readonly unreportedPermits: UnreportedPermits
-
-  private constructor(source: Source) {
-    this.addresses = new PlainAddresses(source, this.warnings)
-    this.unreportedPermits = new UnreportedPermits(source.client ?? {}, this.warnings)
-    watchCalls(source.client ?? source.node, {
-      onTaken: (step, isPermit) => this.permits.noteTaken(step, isPermit),
-      onAdjust: (action, given) => {
-        const step = this.addresses.toCounted(given)
-        // Without a cost, the app still gets the state of the key.
-        return action === 'penalty' || this.permits.takeRefund(step) ? step : { ...step, cost: 0 }
-      },
-    })
-  }
 
   static of(source: Source): LimiterState {
     const limiter = source.client ?? source.node
-    const state = states.get(limiter) ?? new LimiterState(source)
+    const state = states.get(limiter) ?? new LimiterState()
     states.set(limiter, state)
     return state
   }

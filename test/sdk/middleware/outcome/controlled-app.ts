@@ -1,4 +1,3 @@
-import { AsyncResource } from 'node:async_hooks'
 import { EventEmitter, once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { connect, constants } from 'node:http2'
@@ -33,10 +32,6 @@ export interface Handler {
   /** Returns without ending the response. */
   stop(): void
   fail(): void
-  /** Runs a function as a part of the handler. */
-  run<Result>(work: () => Result): Result
-  /** Listens to the response of Node. */
-  onClose(listener: () => void): void
 }
 
 export interface Call {
@@ -81,8 +76,6 @@ export async function startApp(server: (typeof SERVERS)[number], options: object
         end: last<void>(() => response.end()),
         destroy: last<void>(() => response.destroy()),
         stop: resolve,
-        run: AsyncResource.bind(<Result>(work: () => Result) => work()),
-        onClose: (listener) => response.once('close', listener),
         fail: () => reject(new Error('broken')),
       }
       events.emit(`handled ${from.url}`, handler)

@@ -18,9 +18,8 @@ async function* chunks(count: number, error?: Error) {
   if (error !== undefined) throw error
 }
 
-const ENDINGS: Record<string, (refund: () => unknown) => string | Readable> = {
+const ENDINGS: Record<string, () => string | Readable> = {
   'a response': () => 'done',
-  'its own refund': (refund) => `${refund()}`,
   'an error': () => JSON.parse('{'),
   'a stream': () => Readable.from(chunks(3)),
   'a stream that breaks at once': () => Readable.from(chunks(0, new Error('broken'))),
@@ -63,7 +62,7 @@ describe.for(['Express 4', 'Express 5', 'Fastify'])('%s', (server) => {
       const limit = { node, rule: JOB.rule, key: () => JOB.key } as never
       const url = await serve(server, kind === 'asynchronous', limit, () => {
         during = state()
-        return end(() => node.adjust('refund', JOB))
+        return end()
       })
       await fetch(url, { method: 'POST', body: 'x'.repeat(90_000) })
         .then<unknown>((reply) => (name === 'a disconnect' ? reply.body?.cancel() : reply.text()))

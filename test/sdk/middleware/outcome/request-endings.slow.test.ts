@@ -51,9 +51,8 @@ async function startWithNode([server, source]: (typeof cases)[number], options: 
     const answer = await ask(rule)
     return answer.type === 'answer' ? answer.limit - answer.remaining : answer.detail
   }
-  const refund = async (cost?: number) => {
-    const check = { ...JOB, cost }
-    await ('refund' in limiter ? limiter.refund(check) : limiter.adjust('refund', check))
+  const refund = async () => {
+    await ('refund' in limiter ? limiter.refund(JOB) : limiter.adjust('refund', JOB))
   }
   return { ...app, node, limiter, ask, taken, refund }
 }
@@ -157,49 +156,19 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
 describe.for(cases)('%s with a %s: refunds of the app', ([server, source]) => {
   const start = () => startWithNode([server, source], { rule: 'jobs' })
 
-  test('a permit that its request refunds returns once, also from a listener', async () => {
+  test('a refund of the own permit frees that of another request, too', async () => {
     const app = await start()
-    const [late, left] = [await app.begin(), await app.begin(), await app.begin()]
-    late.respond(200)
-    await expect.poll(() => app.taken('jobs')).toBe(2)
-    await late.run(app.refund)
-    expect(await app.taken('jobs')).toBe(2)
-    left.onClose(() => app.refund())
-    await left.leave()
+    const [refunding] = [await app.begin(), await app.begin(), await app.begin()]
+    await app.refund()
+    refunding.respond(200)
     await expect.poll(() => app.taken('jobs')).toBe(1)
-    left.respond(200)
-    await app.begin()
-    expect(await app.taken('jobs')).toBe(2)
-    expect(await ownWarnings()).toEqual([expect.stringMatching(/own permit.*"jobs"/)])
   })
 
   test('a handler returns a permit that the app has taken with a check', async () => {
     const app = await start()
     await (app.limiter as Pick<Client, 'check'>).check(JOB)
     const call = await app.begin()
-    await call.run(app.refund)
-    call.respond(200)
-    await expect.poll(() => app.taken('jobs')).toBe(0)
-  })
-
-  if (source === 'node') return
-
-  test('permits of another pod return while requests run, and after them', async () => {
-    const app = await start()
-    await repeat(2, async () => app.node.check(JOB))
-    const call = await app.begin()
     await app.refund()
-    call.respond(200)
-    await expect.poll(() => app.taken('jobs')).toBe(1)
-    await app.refund()
-    expect([await app.taken('jobs'), await ownWarnings()]).toEqual([0, []])
-  })
-
-  test('a handler returns permits of another pod that have another cost', async () => {
-    const app = await start()
-    await app.node.check({ ...JOB, cost: 2 })
-    const call = await app.begin()
-    await call.run(() => app.refund(2))
     call.respond(200)
     await expect.poll(() => app.taken('jobs')).toBe(0)
   })

@@ -106,17 +106,3 @@ test('a waiting request is not handled if its connection closes without an event
   request.socket.destroy()
   expect([await taken('jobs'), next.mock.calls]).toEqual([0, []])
 })
-
-test('nothing is refunded to a node of 0.3.0, whose answers have no `permit`', async () => {
-  const { node, response, next, limit } = prepare()
-  const answer = await node.check({ rule: 'jobs', key: 'ann' })
-  const client = {
-    check: async () => ({ ...answer, permit: undefined, headers: {} }),
-    refund: vi.fn(),
-  }
-  limit({ node: undefined, client, rule: 'jobs' })
-  await pass()
-  response.end()
-  await pass()
-  expect([next.mock.calls, client.refund.mock.calls]).toEqual([[[]], []])
-})
