@@ -44,8 +44,6 @@ export class LimitIndex {
   /** The ids of entries that are no limits, such as rollouts. */
   readonly others = new Set<string>()
   readonly grants: GrantIndex
-  /** Whether an entry has had `afterwards`. */
-  hasLaterLimits = false
   readonly #rules: ReadonlyMap<string, KeyedRule>
   readonly #compiled: CompiledLimits
   readonly #keys: StoredKeyLimits
@@ -101,7 +99,6 @@ export class LimitIndex {
     if (grant?.key !== undefined) this.#hasTexts = true
     if (value === null) return hadChange
     const hasLaterLimits = value.includes('"afterwards":')
-    this.hasLaterLimits ||= hasLaterLimits
     const [, plainRule, hash, limits = ''] = PLAIN_KEY.exec(value) ?? []
     if (plainRule !== undefined && !hasLaterLimits && this.rule(plainRule).local !== true) {
       if (hash === undefined) this.#hasTexts = true

@@ -129,11 +129,6 @@ export class ManagedLimits implements RunTimeLimits {
     return this.#index.grants
   }
 
-  /** See `LimitIndex`. */
-  get hasLaterLimits(): boolean {
-    return this.#index.hasLaterLimits
-  }
-
   /** Number of limits that are set. */
   get size(): number {
     return this.store.size - this.#index.others.size

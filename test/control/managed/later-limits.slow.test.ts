@@ -96,3 +96,9 @@ test('a block keeps the billing day of limits that end before it', async () => {
   await set('0/s', 2)
   expect(editor.get(id)?.billing_day).toBe('2026-01-17')
 })
+
+test('an export has the column for later limits, even if there are none', async () => {
+  const { cluster } = await customer()
+  const { value: heading } = await exportLimits(cluster.first.control.limits, 'csv').next()
+  expect(heading).toMatch(/,billing_day,afterwards\r\n$/)
+})

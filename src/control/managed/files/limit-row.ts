@@ -33,13 +33,9 @@ export interface EntryDetails {
  * The limits cell has a rate such as `5000/m`, the word `unlimited`, or JSON: a list of limits, or
  * the properties of a complete rule.
  */
-export function renderRow(
-  entry: LimitEntry,
-  details: EntryDetails,
-  columns: readonly Column[] = COLUMNS,
-): string {
+export function renderRow(entry: LimitEntry, details: EntryDetails): string {
   const row: Row = { ...subjectOf(entry), ...limitsOf(entry), ...details }
-  return columns.map((column) => renderCell(row[column] ?? '')).join()
+  return COLUMNS.map((column) => renderCell(row[column] ?? '')).join()
 }
 
 function subjectOf(entry: LimitEntry): Row {

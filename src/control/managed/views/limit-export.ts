@@ -17,9 +17,7 @@ export async function* exportLimits(
   limits: ManagedLimits,
   format: ExportFormat,
 ): AsyncGenerator<string> {
-  // Programs for release 0.5.0 do not expect this column.
-  const columns = COLUMNS.filter((column) => column !== 'afterwards' || limits.hasLaterLimits)
-  if (format === 'csv') yield `${BYTE_ORDER_MARK}${columns.join()}${CSV_LINE_END}`
+  if (format === 'csv') yield `${BYTE_ORDER_MARK}${COLUMNS.join()}${CSV_LINE_END}`
   let text = ''
   const pacer = new Pacer('urgent')
   for (const write of definitionsFirst(limits)) {
@@ -28,7 +26,7 @@ export async function* exportLimits(
     const { reason, author, changed } = limitViewOf(write, entry)
     text +=
       format === 'csv'
-        ? `${renderRow(entry, { reason, author, changed }, columns)}${CSV_LINE_END}`
+        ? `${renderRow(entry, { reason, author, changed })}${CSV_LINE_END}`
         : `${printable(JSON.stringify({ ...entry, reason, author, changed }))}\n`
     if (!pacer.isPauseDue) continue
     yield text
