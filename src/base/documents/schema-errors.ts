@@ -1,7 +1,7 @@
 import type { ErrorObject } from 'ajv'
 import { describeValue, type Path, quote, type UnlocatedError } from './diagnostic.ts'
 import type { DiagnosticCode } from './diagnostic-code.ts'
-import { suggestion } from './suggestion.ts'
+import { minutesOrMonths, suggestion } from './suggestion.ts'
 
 /**
  * Options of Ajv for the schemas in this program. They are valid, and validating them would take a
@@ -123,6 +123,10 @@ function scalarHint(
   if (typeof data !== 'string') return ''
   if (keyword === 'type' || keyword === 'const') return unquotedHint(data, schema)
   if (keyword === 'pattern') {
+    const meanings = /^a (?:duration|time)/.test(schema.title ?? '')
+      ? minutesOrMonths(data)
+      : undefined
+    if (meanings !== undefined) return ` (${meanings})`
     const correction = corrections(data).find((text) => text !== '' && isValid(text))
     return correction === undefined
       ? unquotedHint(data, schema)

@@ -27,6 +27,12 @@ export function suggestion(word: string, known: readonly string[]): string {
   return nearest === undefined ? `(known: ${known.join(', ')})` : `(did you mean "${nearest}"?)`
 }
 
+/** Both meanings of a duration such as `2M`. Undefined for any other text. */
+export function minutesOrMonths(text: string): string | undefined {
+  const [, count] = /^([1-9]\d{0,5}) ?M$/.exec(text) ?? []
+  return count && `write ${count}m for minutes, or ${30 * Number(count)}d for months`
+}
+
 /** Longer than all known words. The cost of a comparison is the product of both lengths. */
 const WORD_CHARS_MAX = 64
 

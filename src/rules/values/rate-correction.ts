@@ -18,7 +18,18 @@ export function describeRateMistake(text: string): string {
     const problem = /\p{Cf}/u.test(text) ? 'has an invisible character' : 'is not valid'
     return `${problem}: write ${correction}`
   }
-  return describeSeveral(plain) ?? describeCount(plain) ?? describePeriod(plain)
+  return (
+    describeMonth(plain) ?? describeSeveral(plain) ?? describeCount(plain) ?? describePeriod(plain)
+  )
+}
+
+/** Some tools write `M` for a minute, and others for a month. `RPM` and `1H30M` are clear. */
+export const MINUTE_OR_MONTH = /(?<![A-Za-z]\d{0,9})M\s*$/
+
+function describeMonth(text: string): string | undefined {
+  if (!MINUTE_OR_MONTH.test(text)) return undefined
+  const [minute, month] = ['m', 'month'].map((unit) => correctRate(text.replace(/M$/, unit)))
+  return minute && month && `is ambiguous: write ${minute} for minutes, or ${month} for months`
 }
 
 function describeSeveral(text: string): string | undefined {
@@ -72,6 +83,7 @@ const FACTORS: Readonly<Record<string, number>> = { '': 1, k: 1_000, K: 1_000, M
 
 /** Returns the valid rate with the meaning of other notations. */
 function correctRate(text: string): string | undefined {
+  if (MINUTE_OR_MONTH.test(text)) return undefined
   const spelled = text.toLowerCase().replace(/\s/g, '')
   if (CALENDAR_RATE.test(spelled)) return spelled
   const match = RATE.exec(text.replace(SHORT_RATE, '$1/$2'))

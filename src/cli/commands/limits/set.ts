@@ -1,4 +1,5 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
+import { minutesOrMonths } from '../../../base/documents/suggestion.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
 import type { LimitImpact } from '../../../insight/keys/top/limit-impact.ts'
@@ -145,6 +146,8 @@ function timeOf(until: string): string {
   const durationMs = parseDuration(until)
   if (durationMs !== undefined) return new Date(Date.now() + durationMs).toISOString()
   if (parseExpiry(until) !== undefined) return until
-  const message = `--until ${quote(until)} is not valid: write a duration such as 2h, a day such as 2026-12-31, or a time such as 2026-12-31T00:00:00Z`
-  throw new CommandError(message, { exit: 'usage' })
+  const fix =
+    minutesOrMonths(until) ??
+    'write a duration such as 2h, a day such as 2026-12-31, or a time such as 2026-12-31T00:00:00Z'
+  throw new CommandError(`--until ${quote(until)} is not valid: ${fix}`, { exit: 'usage' })
 }

@@ -1,5 +1,6 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { parseRate } from '../../../rules/values/rate.ts'
+import { MINUTE_OR_MONTH } from '../../../rules/values/rate-correction.ts'
 import { isOfOneKey, type LimitEntry } from '../limit-entry.ts'
 import { cellValue, renderCell, SHORTENED_NUMBER } from './csv-record.ts'
 
@@ -136,7 +137,8 @@ export function parseRow(cells: readonly string[], columns: readonly string[]): 
 function parseLimits(text: string | undefined): object | string | undefined {
   if (text === undefined) return undefined
   if (!/^[[{]/.test(text)) {
-    const plain = text.toLowerCase().replace(/\s/g, '')
+    const compact = text.replace(/\s/g, '')
+    const plain = MINUTE_OR_MONTH.test(compact) ? text : compact.toLowerCase()
     return plain === 'unlimited' || !('code' in parseRate(plain)) ? plain : text
   }
   try {

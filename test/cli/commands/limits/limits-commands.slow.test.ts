@@ -134,6 +134,10 @@ test('weir limits reads limits as people type them, or names the right form', as
   expect(terminal.errors.join('\n')).toMatch(
     '--until "2 hours" is not valid: write a duration such as 2h',
   )
+  expect(await weir('block', ...ACME, '--until', '1M')).toBe('usage')
+  expect(terminal.errors.join('\n')).toMatch('write 1m for minutes, or 30d for months')
+  expect(await weir('set', ...ACME, '--limits', '1000/M')).toBe('rejected')
+  expect(terminal.errors.join('\n')).toMatch('1000/m for minutes, or 1000/month for months')
 })
 
 test('weir limits refuses to guess whose limits are meant', async () => {

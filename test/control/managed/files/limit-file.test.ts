@@ -59,9 +59,15 @@ describe('CSV from a spreadsheet', () => {
     expect(item?.value).toMatchObject({ limits: [{ burst: burst.length > 6 ? 5000 : 500 }] })
   })
 
-  test('can have spaces in rates', async () => {
-    const [item] = await read('rule,key,rate,burst\nr,Zoë,5000 / M,500')
-    expect(item?.value).toEqual(ACME)
+  test.each([
+    ['5000 / m', '5000/m'],
+    ['5000/H', '5000/h'],
+    ['5000/MONTH', '5000/month'],
+    ['5000/M', '5000/M'],
+    ['5000 / 2 M', '5000 / 2 M'],
+  ])('has the rate %s as %s, because M can be a month', async (written, rate) => {
+    const [item] = await read(`rule,key,rate\nr,a,${written}`)
+    expect(item?.value).toMatchObject({ limits: [{ rate }] })
   })
 
   test('has rates that are not valid as they are written, for the error', async () => {
