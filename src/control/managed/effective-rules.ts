@@ -5,6 +5,7 @@ import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { RunTimeLimits } from '../../rules/book/run-time-limits.ts'
 import type { FileShape } from './limit-entry.ts'
 import { type ChangeErrors, IN_FILE, mergeRules, type RuleChange } from './merged-rules.ts'
+import { storedJson } from './stored-billing-days.ts'
 
 export interface EffectiveRules {
   readonly book: RuleBook
@@ -110,6 +111,6 @@ function keyId({ rule, key }: { readonly rule: string; readonly key: string }): 
 
 function versionWith(version: string, changes: readonly RuleChange[]): string {
   const hash = createHash('sha256').update(version)
-  for (const { entry } of changes) hash.update(JSON.stringify(entry))
+  for (const { entry } of changes) hash.update(storedJson(entry))
   return hash.digest('hex').slice(0, VERSION_DIGITS)
 }
