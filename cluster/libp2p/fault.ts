@@ -37,20 +37,15 @@ export type Libp2pFault =
   | { readonly type: 'not-allowed'; readonly peer: NodeId }
   /** A peer that is blocked because of invalid frames connected or was about to be dialled. */
   | { readonly type: 'distrusted'; readonly peer: NodeId }
-  /** The stream to a peer could not be opened, or failed although its connection stayed open. */
+  /** The link to a peer that answers could not be opened, or has failed. */
   | {
       readonly type: 'link-failed'
       readonly peer: NodeId
       readonly reason: string
       readonly error: Error
     }
-  /** A direct socket could not be opened. Frames use libp2p's stream instead, which is slower. */
-  | {
-      readonly type: 'no-shortcut'
-      readonly peer: NodeId
-      readonly reason: string
-      readonly error: Error
-    }
+  /** The link to this peer is a stream of libp2p, which is slower than a direct link. */
+  | { readonly type: 'no-direct-link'; readonly peer: NodeId }
   /**
    * A peer announced a frame above the limit. None of it was read, and the peer was disconnected.
    */

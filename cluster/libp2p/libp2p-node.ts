@@ -22,10 +22,10 @@ import { reportAnswers } from './discovery/refused-links.ts'
 import { createGossipsub, type GossipOptions } from './gossipsub.ts'
 import { SharedPort } from './link/shared-port.ts'
 import {
+  CONNECTION_TIMEOUT_MS,
   INBOUND_UPGRADE_TIMEOUT_MS,
   LINK_OPEN_TIMEOUT_MS,
   PING_INTERVAL_MS,
-  REGION_DIAL_TIMEOUT_MS,
 } from './resource-limits.ts'
 import { AcceptedKeys } from './security/accepted-keys.ts'
 import { KeyringProtector } from './security/connection-protector.ts'
@@ -102,8 +102,7 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
       maxParallelDials: 100,
       maxDialQueueLength: MEMBERS_MAX,
       maxPeerAddrsToDial: MEMBER_ADDRESSES_MAX,
-      // `Dialler` ends most attempts sooner.
-      dialTimeout: REGION_DIAL_TIMEOUT_MS,
+      dialTimeout: CONNECTION_TIMEOUT_MS,
       inboundUpgradeTimeout: INBOUND_UPGRADE_TIMEOUT_MS,
       inboundStreamProtocolNegotiationTimeout: LINK_OPEN_TIMEOUT_MS,
       outboundStreamProtocolNegotiationTimeout: LINK_OPEN_TIMEOUT_MS,

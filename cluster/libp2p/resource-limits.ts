@@ -3,25 +3,18 @@
  * `cluster/wire/resource-limits.ts`.
  */
 
-/**
- * One attempt to connect to one IP address, until the connection is authenticated and multiplexed.
- */
+/** Time for a host to accept a socket. In an `eager` dial, its node has as long for TLS. */
 export const DIAL_TIMEOUT_MS = 1_000
 /** The same for a node with a region: it takes several round trips, each up to 300 ms. */
 export const REGION_DIAL_TIMEOUT_MS = 3_000
-/** The same in a large cluster, where a connection is only opened to a peer that answers. */
-export const OVERLAY_DIAL_TIMEOUT_MS = 3_000
+/** Time to open a connection of libp2p. It is only opened to a host that has accepted a socket. */
+export const CONNECTION_TIMEOUT_MS = 3_000
 /** An accepted connection that is not authenticated by then is closed. */
 export const INBOUND_UPGRADE_TIMEOUT_MS = 3_000
 /** Time to negotiate the frame stream on a new connection. */
 export const LINK_OPEN_TIMEOUT_MS = 2_000
 /**
- * Time to open a direct socket for such a connection. If it fails, the peers use the libp2p stream
- * until the link is lost.
- */
-export const DIRECT_SOCKET_TIMEOUT_MS = 2_000
-/**
- * Time for the handshake of a direct link, after the host has accepted the socket. Shorter: nodes
+ * Time for TLS on the socket of a direct link, and again for the greetings. Shorter: nodes
  * with little processor time discard handshakes and repeat them.
  */
 export const DIRECT_HANDSHAKE_TIMEOUT_MS = 10_000
@@ -81,7 +74,7 @@ export const REDIAL_JITTER = 0.2
 /**
  * The peer with the lower id dials this much earlier, so that two peers rarely dial each other at
  * the same time. A handshake takes about 20 ms, and several times that on a busy machine. If both
- * dial, each has a second connection.
+ * dial, one handshake is wasted.
  */
 export const DIAL_DELAY_MS = 250
 /**

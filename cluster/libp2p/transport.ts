@@ -92,7 +92,7 @@ export interface Libp2pTransportOptions {
 }
 
 /**
- * The transport over libp2p: gossipsub for broadcasts, and one stream per pair of peers for
+ * The transport over libp2p: gossipsub for broadcasts, and one link per pair of peers for
  * everything else.
  */
 export interface Libp2pTransport extends Transport, Discovery {
@@ -272,7 +272,15 @@ class Libp2pAdapter implements Libp2pTransport {
     const refusalCheck = new RefusalCheck({ ownAddresses, nameResolver, onFault })
     const refusedLinks = new RefusedLinks(this.#links)
     this.#dialler = new Dialler(
-      { node, directLinks: this.#directLinks, nameResolver, refusalCheck, refusedLinks, onFault },
+      {
+        node,
+        links: this.#links,
+        directLinks: this.#directLinks,
+        nameResolver,
+        refusalCheck,
+        refusedLinks,
+        onFault,
+      },
       options.dialTimeoutMs,
     )
     this.#redialLoop = new RedialLoop((thrown) => {
@@ -335,8 +343,8 @@ class Libp2pAdapter implements Libp2pTransport {
     if (this.#listener !== undefined) throw new Error('a transport has one listener')
     this.#listener = listener
     // Peers dial a node that starts again at once. Their links tell who answers at the seeds, which
-    // saves a second connection to each.
-    const seedDelayMs = this.#node.getConnections().length > 0 ? DIAL_DELAY_MS : 0
+    // saves a second handshake with each.
+    const seedDelayMs = this.#links.hasWaitingPeers ? DIAL_DELAY_MS : 0
     this.#links.acceptPeers()
     for (const seed of this.#initialSeeds) this.#seeds.add(seed, seedDelayMs)
   }

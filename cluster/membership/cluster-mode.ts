@@ -6,8 +6,8 @@ import type { MemberState } from '../message.ts'
  */
 export const SMALL_CLUSTER_MEMBERS_MAX = 8
 /**
- * Up to this size, a link opens together with its connection for gossipsub. Further nodes link first,
- * and connect later. Higher: checks wait for the handshakes when several nodes start at once.
+ * Up to this size, the connection for gossipsub follows its link at once. Further nodes
+ * connect later. Higher: checks wait for the handshakes when several nodes start at once.
  */
 export const CONNECTED_NODES_MAX = 3
 

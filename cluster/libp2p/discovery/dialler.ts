@@ -3,7 +3,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { asError, errorCodeOf, type OnFault } from '../fault.ts'
 import type { Libp2pNode } from '../libp2p-node.ts'
 import type { DirectLinks } from '../link/direct-links.ts'
-import { DIAL_TIMEOUT_MS, LOOKUP_LATE_MS, OVERLAY_DIAL_TIMEOUT_MS } from '../resource-limits.ts'
+import type { Links } from '../link/links.ts'
+import { CONNECTION_TIMEOUT_MS, DIAL_TIMEOUT_MS, LOOKUP_LATE_MS } from '../resource-limits.ts'
 import type { Answer, Family, NameResolver } from './name-resolver.ts'
 import {
   formatPeerAddress,
@@ -24,15 +25,16 @@ export type DialOutcome =
   | { readonly type: 'failed' }
 
 /**
- * - `connection`: a connection of libp2p, on which a link opens. See `CONNECTED_NODES_MAX`.
- * - `direct`: a link of `DirectLinks`, or else a connection.
- * - `relink`: the same for one of many lost links, with pauses for checks.
- * - `overlay`: a connection to a peer that is linked already, so there is no hurry.
+ * - `direct`: a link of `DirectLinks`. If its handshake fails, a connection of libp2p, whose stream becomes the link.
+ * - `eager`: the same without a queue, and a connection for gossipsub follows at once. See `CONNECTED_NODES_MAX`.
+ * - `relink`: as `direct`, for one of many lost links, with pauses for checks.
+ * - `overlay`: only a connection for gossipsub, to a peer that is linked already.
  */
-export type DialKind = 'connection' | 'direct' | 'relink' | 'overlay'
+export type DialKind = 'direct' | 'eager' | 'relink' | 'overlay'
 
 interface DiallerDependencies {
   readonly node: Libp2pNode
+  readonly links: Pick<Links, 'has'>
   readonly directLinks: DirectLinks
   readonly nameResolver: NameResolver
   readonly refusalCheck: RefusalCheck
@@ -49,6 +51,7 @@ const NO_ANSWER: Answer<string> = { found: [], isComplete: false }
 export class Dialler {
   readonly refusedLinks: RefusedLinks
   readonly #node: Libp2pNode
+  readonly #links: Pick<Links, 'has'>
   readonly #directLinks: DirectLinks
   readonly #nameResolver: NameResolver
   readonly #refusalCheck: RefusalCheck
@@ -61,12 +64,21 @@ export class Dialler {
   readonly #activeDials = new Set<string>()
 
   constructor(
-    { node, directLinks, nameResolver, refusalCheck, refusedLinks, onFault }: DiallerDependencies,
+    {
+      node,
+      links,
+      directLinks,
+      nameResolver,
+      refusalCheck,
+      refusedLinks,
+      onFault,
+    }: DiallerDependencies,
     timeoutMs = DIAL_TIMEOUT_MS,
   ) {
     this.#timeoutMs = timeoutMs
     this.refusedLinks = refusedLinks
     this.#node = node
+    this.#links = links
     this.#directLinks = directLinks
     this.#nameResolver = nameResolver
     this.#refusalCheck = refusalCheck
@@ -150,31 +162,44 @@ export class Dialler {
   ): Promise<DialOutcome> {
     if (this.#activeDials.has(ip)) return { type: 'failed' }
     this.#activeDials.add(ip)
+    const outcome = await this.#attempt(ip, peer, signal, kind)
+    this.#activeDials.delete(ip)
+    if (outcome.type === 'self') this.refusedLinks.onOwnAddress(ip)
+    // The link is in use meanwhile, so the caller neither waits for this connection nor cancels it.
+    if (kind === 'eager' && outcome.type === 'connected' && this.#links.has(outcome.peer))
+      void this.dial(ip, outcome.peer, new AbortController().signal, 'overlay')
+    return outcome
+  }
+
+  /** Never rejects. */
+  async #attempt(
+    ip: string,
+    peer: NodeId | undefined,
+    signal: AbortSignal,
+    kind: DialKind,
+  ): Promise<DialOutcome> {
     let isAnswered = false
     let timeout: AbortSignal | undefined
     const onProgress = ({ type }: { readonly type: string }) => {
       isAnswered ||= type === ANSWERED
     }
     try {
-      const found =
-        (kind === 'direct' || kind === 'relink') &&
-        (await this.#directLinks.dial(
-          { ...parsePeerAddress(ip), peer },
-          kind,
-          this.#timeoutMs,
-          signal,
-        ))
-      if (found === this.#node.peerId.toString()) return { type: 'self' }
-      if (found) return this.#onConnected(ip, found)
-      // With the other kinds, the peer is known to answer by now.
-      const timeoutMs = kind === 'connection' ? this.#timeoutMs : OVERLAY_DIAL_TIMEOUT_MS
+      if (kind !== 'overlay') {
+        const onAnswer = () => this.refusedLinks.onWaiting(ip, peer, performance.now())
+        const dial = { kind, timeoutMs: this.#timeoutMs, cancelled: signal, onAnswer }
+        const found = await this.#directLinks.dial({ ...parsePeerAddress(ip), peer }, dial)
+        if (found !== undefined) return this.#onFound(ip, found)
+      }
       const target = multiaddr(peer === undefined ? ip : `${ip}/p2p/${peer}`)
-      const connection = await withTimeout(signal, timeoutMs, (signal) => {
+      const connection = await withTimeout(signal, CONNECTION_TIMEOUT_MS, (signal) => {
         timeout = signal
         return this.#node.dial(target, { signal, onProgress })
       })
-      if (signal.aborted) connection.abort(new Error('this dial was cancelled'))
-      return this.#onConnected(ip, connection.remotePeer.toString() as NodeId)
+      const found = connection.remotePeer.toString() as NodeId
+      // If the link has ended meanwhile, a stream on this connection would take the place of a direct link.
+      if (signal.aborted || (kind === 'overlay' && !this.#links.has(found)))
+        connection.abort(new Error('this dial was cancelled'))
+      return this.#onConnected(ip, found)
     } catch (thrown) {
       // If the address has no id, libp2p learns only in the handshake that it has dialled itself.
       if (asError(thrown).name === 'InvalidPeerIdError') return { type: 'self' }
@@ -183,9 +208,17 @@ export class Dialler {
       if (!signal.aborted)
         this.refusedLinks.onFailure(ip, peer, { isAnswered, isLate }, performance.now())
       return { type: errorCodeOf(asError(thrown)) === 'ECONNREFUSED' ? 'refused' : 'failed' }
-    } finally {
-      this.#activeDials.delete(ip)
     }
+  }
+
+  /** `peer` has answered the handshake of a direct link. */
+  #onFound(ip: string, peer: NodeId): DialOutcome {
+    if (peer === this.#node.peerId.toString()) return { type: 'self' }
+    if (!this.#links.has(peer)) {
+      const error = new Error('the peer does not allow this node, or has a link to its identity')
+      this.#onFault({ type: 'link-failed', peer, reason: 'LinkRefusedError', error })
+    }
+    return this.#onConnected(ip, peer)
   }
 
   #onConnected(ip: string, peer: NodeId): DialOutcome {

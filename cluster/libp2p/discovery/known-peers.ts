@@ -100,7 +100,7 @@ export class KnownPeers {
     const isPaced = this.#lost.size >= RATIONED_TARGETS_MIN && this.#dependencies.links.size > 0
     if (isPaced && peers.some((peer) => this.#lost.has(peer))) return 'relink'
     const nodes = Math.max(this.#peers.size + 1, seedAddresses)
-    return nodes > CONNECTED_NODES_MAX ? 'direct' : 'connection'
+    return nodes > CONNECTED_NODES_MAX ? 'direct' : 'eager'
   }
 
   async #dial(peer: NodeId, signal: AbortSignal): Promise<'done' | 'retry'> {

@@ -41,6 +41,16 @@ export class RefusedLinks {
       this.#answers.set(address, { ...before, peer, atMs: nowMs, isPending: peer !== undefined })
   }
 
+  /** A node has answered, and may be starting. Like a late dial, that counts only before the first link. */
+  onWaiting(address: string, peer: NodeId | undefined, nowMs: number): void {
+    this.onFailure(address, peer, { isAnswered: true, isLate: true }, nowMs)
+  }
+
+  /** The node that has answered is this one. */
+  onOwnAddress(address: string): void {
+    this.#answers.delete(address)
+  }
+
   /**
    * A dial that takes too long shows only that a machine is busy. It counts only before the first link,
    * while the node still finds out whether it is alone.

@@ -15,7 +15,6 @@ import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../wire/protocol-version.ts'
 import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
-import { PSK_ONLY, TLS_OPTIONS } from './direct-socket.ts'
 import { TOKEN_BYTES } from './shared-port.ts'
 
 type Role = 'dialler' | 'acceptor'
@@ -32,6 +31,27 @@ const [VERSIONS_BYTES, PUBLIC_KEY_BYTES, SIGNATURE_BYTES] = [2, 32, 64]
 const GREETING_BYTES = VERSIONS_BYTES + PUBLIC_KEY_BYTES + SIGNATURE_BYTES
 /** The key exchange of Noise. */
 const KEY_EXCHANGE = { ecdhCurve: 'X25519' }
+
+/**
+ * ChaCha20-Poly1305 is also the cipher of Noise. Of the ciphers of TLS 1.3, it is the one that can
+ * be used for the lifetime of a link without a new key. The pre-shared key is combined with a key
+ * exchange, so recorded traffic stays secret even if the pre-shared key is disclosed later.
+ */
+const TLS_OPTIONS = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_CHACHA20_POLY1305_SHA256:PSK',
+} as const
+
+/**
+ * A TLS server may ignore the pre-shared key and present a certificate instead. Such a server is an
+ * attacker without the key, whatever its certificate says. TLS checks the certificate only in this
+ * case, so the check always fails.
+ */
+const PSK_ONLY = {
+  ca: [],
+  rejectUnauthorized: true,
+  checkServerIdentity: () => new Error('the peer does not know the key'),
+}
 
 /**
  * Secures a TCP socket and identifies its ends, without a connection of libp2p. That takes a tenth

@@ -22,15 +22,25 @@ export interface DirectLinksDependencies {
   readonly onAccepted: (peer: NodeId) => void
 }
 
-type DialPace = 'direct' | 'relink'
+/** One attempt to open a link. */
+export interface DirectDial {
+  /** See `DialKind`. */
+  readonly kind: 'eager' | 'direct' | 'relink'
+  /** See `DIAL_TIMEOUT_MS`. */
+  readonly timeoutMs: number
+  readonly cancelled: AbortSignal
+  /** A node with this node's cluster key and name has answered. It may still be starting. */
+  readonly onAnswer: () => void
+}
+
 type DirectLinksOptions = Omit<DirectHandshakeOptions, 'secret'>
 
 /** The acceptor's last word in a handshake. */
 const [REFUSED, LINKED] = [0, 1]
 
 /**
- * Opens links without libp2p. A connection of libp2p for each pair would make
- * each new node cost seconds of processor time.
+ * Opens links without libp2p. On a stream of libp2p, each frame passes about ten promises and a cipher in
+ * JavaScript. And a connection for each pair would make each new node of a fleet cost seconds of processor time.
  *
  *     D → A  token, TLS     see `DirectHandshake`
  *     A → D  greeting       D stops here if it has a link to A
@@ -50,6 +60,8 @@ export class DirectLinks {
   /** Accepted sockets, with or without a link. */
   readonly #accepted = new Set<Socket>()
   readonly #queues = {
+    /** There are only a few peers, and a silent one must not delay the others. */
+    eager: new DialQueue(Number.POSITIVE_INFINITY),
     /** A new node is not ready before it has its links. */
     direct: new DialQueue(HANDSHAKES_MAX),
     /** After a split, all nodes lack links at once, and have checks to answer. */
@@ -74,29 +86,24 @@ export class DirectLinks {
           .catch(() => socket.destroy())
           .finally(() => clearTimeout(timer))
       })
-      sharedPort.acceptAll(handshake.token, (socket) => this.#accept(handshake, socket))
+      sharedPort.accept(handshake.token, (socket) => this.#accept(handshake, socket))
       return handshake
     })
   }
 
   /**
    * Resolves to the node at an IP address, which may be this one. It is linked then, unless it has
-   * refused a second link. Resolves to undefined if libp2p has to try: the node there has another
+   * refused the link. Resolves to undefined if libp2p has to try: the node there has another
    * secret or must not be linked, and libp2p finds the reason. Rejects if the address does not answer.
    */
-  async dial(
-    address: PeerAddress,
-    pace: DialPace,
-    connectTimeoutMs: number,
-    cancelled: AbortSignal,
-  ): Promise<NodeId | undefined> {
-    const turn = await this.#queues[pace].takeTurn()
+  async dial(address: PeerAddress, dial: DirectDial): Promise<NodeId | undefined> {
+    const turn = await this.#queues[dial.kind].takeTurn()
     try {
-      cancelled.throwIfAborted()
+      dial.cancelled.throwIfAborted()
       // The peer may have dialled this node meanwhile.
       if (address.peer !== undefined && this.#dependencies.links.has(address.peer))
         return address.peer
-      return await this.#open(address, turn, connectTimeoutMs, cancelled)
+      return await this.#open(address, turn, dial)
     } finally {
       turn.end()
     }
@@ -105,8 +112,7 @@ export class DirectLinks {
   async #open(
     { host, port, peer }: PeerAddress,
     turn: DialTurn,
-    connectTimeoutMs: number,
-    cancelled: AbortSignal,
+    { kind, timeoutMs, cancelled, onAnswer }: DirectDial,
   ): Promise<NodeId | undefined> {
     const socket = connect({ host, port, noDelay: true }).on('error', () => undefined)
     const timeout = new AbortController()
@@ -116,16 +122,23 @@ export class DirectLinks {
     }
     cancelled.addEventListener('abort', abort)
     // After a stall the timer runs before the sockets are read, so the result comes first.
-    let timer = setTimeout(() => setImmediate(() => socket.connecting && abort()), connectTimeoutMs)
+    let timer = setTimeout(() => setImmediate(() => socket.connecting && abort()), timeoutMs)
+    const abortAfter = (ms: number) => {
+      clearTimeout(timer)
+      timer = setTimeout(abort, ms)
+    }
     let isConnected = false
     try {
       await once(socket, 'connect', { signal: timeout.signal })
       isConnected = true
       turn.onConnected()
-      clearTimeout(timer)
-      timer = setTimeout(abort, DIRECT_HANDSHAKE_TIMEOUT_MS)
+      abortAfter(kind === 'eager' ? timeoutMs : DIRECT_HANDSHAKE_TIMEOUT_MS)
       const handshake = this.#handshakes[0] as DirectHandshake
-      return await this.#greet(handshake, await handshake.connect(socket, timeout.signal), peer)
+      const secure = await handshake.connect(socket, timeout.signal)
+      onAnswer()
+      // A node that is starting greets only when it accepts peers.
+      abortAfter(DIRECT_HANDSHAKE_TIMEOUT_MS)
+      return await this.#greet(handshake, secure, peer)
     } catch (error) {
       socket.destroy()
       if (timeout.signal.aborted) throw timeout.signal.reason

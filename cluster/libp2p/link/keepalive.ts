@@ -9,7 +9,7 @@ import {
  * - `on-demand`: an end sends only what answers the frames of the other (as in WireGuard). A link
  *   without frames costs nothing, which matters if a node has hundreds.
  */
-export type KeepaliveMode = 'always' | 'on-demand'
+type KeepaliveMode = 'always' | 'on-demand'
 
 /**
  * Ends a channel whose peer is silent. If packets are silently dropped, a socket would stay open for
@@ -27,7 +27,7 @@ export class Keepalive {
   /** For how many checks a frame of the peer has been unanswered. Undefined if none is. */
   #unansweredIntervals: number | undefined
 
-  constructor(send: () => void, abort: (error: Error) => void, mode: KeepaliveMode = 'always') {
+  constructor(send: () => void, abort: (error: Error) => void, mode: KeepaliveMode) {
     this.#send = send
     this.#abort = abort
     this.#isOnDemand = mode === 'on-demand'

@@ -15,7 +15,6 @@ import {
   KEEPALIVE_INTERVAL_MS,
   LINK_OPEN_TIMEOUT_MS,
 } from '../resource-limits.ts'
-import { openDirectSocket } from './direct-socket.ts'
 import { OversizeFrameError } from './frame-codec.ts'
 import { GossipStreams } from './gossip-streams.ts'
 import { type PeerChannel, SendQueueFullError } from './peer-channel.ts'
@@ -35,28 +34,33 @@ export interface LinkListener {
 
 /**
  * Keeps at most one link per peer, whichever side dialled and however many connections there are.
- * Two rules make both ends agree without negotiation:
  *
- * - The node with the lower id opens the channel, the other one accepts it.
+ * A link is usually a socket of `DirectLinks`, which needs no connection of libp2p and outlasts them.
+ * If a connection opens to a peer without a link, a stream on it becomes the link. For example, a node
+ * of release 0.8.0 dials in this way while it knows few peers. Two rules make both ends agree without
+ * negotiation:
+ *
+ * - The node with the lower id opens the stream, the other one accepts it.
  * - If the connection closes that gossipsub uses, all others to that peer are closed, too.
  *   Gossipsub keeps writing into its stream of a dead connection while another connection is alive.
  *   The pair would be linked, but without gossip. Two nodes often dial each other at the same time,
  *   so one of two connections may close without harm.
- *
- * A link of `DirectLinks` needs no connection, so it outlasts them.
  */
 export class Links {
   readonly #node: Libp2pNode
   readonly #self: NodeId
   readonly #sharedPort: SharedPort
   readonly #silentPeers: SilentPeers
-  readonly #protocols: LinkProtocols
+  /**
+   * The libp2p protocols of the stream, each with its version of Weir's protocol. The node that opens
+   * the stream offers all of them, newest first, so that also agrees on the version.
+   */
+  readonly #protocols: ReadonlyMap<string, number>
   readonly #listener: LinkListener
   readonly #onFault: OnFault
   readonly #gossipStreams: GossipStreams
   readonly #timers: readonly NodeJS.Timeout[]
   readonly #channels = new Map<NodeId, PeerChannel>()
-  readonly #directPeers = new Set<NodeId>()
   /** Peers whose link this node is closing on purpose. */
   readonly #disconnected = new Set<NodeId>()
   readonly #openingPeers = new Set<NodeId>()
@@ -79,7 +83,9 @@ export class Links {
     this.#onFault = dependencies.onFault
     this.#sharedPort = dependencies.sharedPort
     this.#silentPeers = dependencies.silentPeers
-    this.#protocols = new LinkProtocols(topic)
+    this.#protocols = new Map(
+      SUPPORTED_PROTOCOL_VERSIONS.map((version) => [`/weir/frames/${version}/${topic}`, version]),
+    )
     this.#listener = events
     this.#gossipStreams = new GossipStreams(dependencies.node.services.pubsub)
     this.#timers = [
@@ -95,16 +101,9 @@ export class Links {
   async register(): Promise<void> {
     // One stream is in use. A second one is accepted only to reject it.
     const limits = { maxInboundStreams: 2, maxOutboundStreams: 2 }
-    const { frames, direct } = this.#protocols
     await this.#node.handle(
-      frames,
-      ({ connection, stream }) => this.#accept(connection, stream, () => new PeerStream(stream)),
-      limits,
-    )
-    await this.#node.handle(
-      direct,
-      ({ connection, stream }) =>
-        this.#accept(connection, stream, () => this.#openDirectSocket(connection, stream)),
+      [...this.#protocols.keys()],
+      ({ connection, stream }) => this.#accept(connection, stream),
       limits,
     )
     this.#node.addEventListener('connection:open', ({ detail: connection }) => {
@@ -135,10 +134,15 @@ export class Links {
   /** Gossipsub drops a peer for a message that it cannot read, and keeps the connection. */
   #reconnectWithoutGossip(): void {
     const connected = this.connectedPeers()
-    const peers = this.peers().filter((peer) => !this.#directPeers.has(peer) || connected.has(peer))
+    const peers = this.peers().filter((peer) => !this.#isDirect(peer) || connected.has(peer))
     for (const peer of this.#gossipStreams.findLost(peers)) {
       this.#closeConnections(peer, new Error('there is no gossip with this peer'))
     }
+  }
+
+  /** Whether a peer has connected, and waits for `acceptPeers`. */
+  get hasWaitingPeers(): boolean {
+    return (this.#waitingPeers?.length ?? 0) > 0
   }
 
   /** Links open from now on. Peers that connect earlier must wait. */
@@ -167,7 +171,7 @@ export class Links {
 
   /** The peers with a direct link to which gossipsub cannot write. */
   peersWithoutGossip(): NodeId[] {
-    return [...this.#directPeers].filter((peer) => !this.#gossipStreams.isOpen(peer))
+    return this.peers().filter((peer) => this.#isDirect(peer) && !this.#gossipStreams.isOpen(peer))
   }
 
   /** The linked peers. */
@@ -186,8 +190,7 @@ export class Links {
       socket.destroy()
       return
     }
-    this.#directPeers.add(peer)
-    this.#run(peer, new PeerSocket(socket, 'on-demand'), version)
+    this.#run(peer, new PeerSocket(socket), version)
   }
 
   /** Ends the link soon if the peer has closed it, and the news was lost. */
@@ -244,8 +247,11 @@ export class Links {
     if (this.#channels.has(peer) || this.#openingPeers.has(peer)) return
     this.#openingPeers.add(peer)
     try {
-      const { channel, stream } = await this.#openChannel(connection)
-      this.#addChannel(connection, stream, channel)
+      const signal = AbortSignal.timeout(LINK_OPEN_TIMEOUT_MS)
+      this.#addStream(
+        connection,
+        await connection.newStream([...this.#protocols.keys()], { signal }),
+      )
     } catch (error) {
       this.#reportFailure(peer, error)
       connection.abort(asError(error))
@@ -257,30 +263,7 @@ export class Links {
     if (other !== undefined && !this.#channels.has(peer)) await this.#open(other)
   }
 
-  async #openChannel(connection: Connection): Promise<{ channel: PeerChannel; stream: Stream }> {
-    const { frames, direct } = this.#protocols
-    // The peer chooses the first protocol that it supports.
-    const open = (protocols: string[]) =>
-      connection.newStream(protocols, { signal: AbortSignal.timeout(LINK_OPEN_TIMEOUT_MS) })
-    try {
-      const stream = await open(direct)
-      return { stream, channel: await this.#openDirectSocket(connection, stream) }
-    } catch (error) {
-      this.#reportDirectSocketFailure(peerOf(connection), error)
-      const stream = await open(frames)
-      return { stream, channel: new PeerStream(stream) }
-    }
-  }
-
-  async #openDirectSocket(connection: Connection, stream: Stream): Promise<PeerChannel> {
-    return new PeerSocket(await openDirectSocket(connection, stream, this.#sharedPort))
-  }
-
-  async #accept(
-    connection: Connection,
-    stream: Stream,
-    open: () => PeerChannel | Promise<PeerChannel>,
-  ): Promise<void> {
+  async #accept(connection: Connection, stream: Stream): Promise<void> {
     await this.waitForStart()
     const peer = peerOf(connection)
     if (this.#channels.has(peer) || compareNodeIds(this.#self, peer) < 0) {
@@ -290,11 +273,7 @@ export class Links {
       this.disconnect(peer, 'this stream was not to be opened')
       return
     }
-    try {
-      this.#addChannel(connection, stream, await open())
-    } catch (error) {
-      this.#reportDirectSocketFailure(peer, error)
-    }
+    this.#addStream(connection, stream)
   }
 
   /** Resolves after `acceptPeers`. */
@@ -303,15 +282,17 @@ export class Links {
     if (waitingPeers !== undefined) await new Promise<void>((resume) => waitingPeers.push(resume))
   }
 
-  #addChannel(connection: Connection, { protocol }: Stream, channel: PeerChannel): void {
+  #addStream(connection: Connection, stream: Stream): void {
     const peer = peerOf(connection)
-    // While the channel was being opened, the connection may have closed, or the peer may have
+    const channel = new PeerStream(stream)
+    // While the stream was being opened, the connection may have closed, or the peer may have
     // reconnected.
     if (connection.status !== 'open' || this.#channels.has(peer)) {
       channel.abort(undefined)
       return
     }
-    this.#run(peer, channel, this.#protocols.versionOf(protocol))
+    this.#onFault({ type: 'no-direct-link', peer })
+    this.#run(peer, channel, this.#protocols.get(stream.protocol ?? '') ?? OLDEST_PROTOCOL_VERSION)
   }
 
   #run(peer: NodeId, channel: PeerChannel, version: number): void {
@@ -331,7 +312,6 @@ export class Links {
   #onChannelEnd(peer: NodeId, failure: Error | undefined): void {
     if (failure !== undefined) this.#onFault(faultOf(peer, failure))
     this.#channels.delete(peer)
-    this.#directPeers.delete(peer)
     this.#silentPeers.remove(peer)
     this.#closeConnections(peer, failure ?? new Error('the stream has ended'))
     if (failure instanceof OversizeFrameError) this.#listener.onOversizedFrame(peer)
@@ -341,19 +321,18 @@ export class Links {
 
   #closeConnections(peer: NodeId, reason: Error): void {
     // Close the channel first, so that its end does not count as a failure.
-    if (!this.#directPeers.has(peer)) this.#channels.get(peer)?.abort(undefined)
+    if (!this.#isDirect(peer)) this.#channels.get(peer)?.abort(undefined)
     for (const connection of this.#connectionsTo(peer)) connection.abort(reason)
+  }
+
+  #isDirect(peer: NodeId): boolean {
+    return this.#channels.get(peer) instanceof PeerSocket
   }
 
   #connectionsTo(peer: NodeId): Connection[] {
     const isOpen = (connection: Connection) =>
       connection.status === 'open' && peerOf(connection) === peer
     return this.#node.getConnections().filter(isOpen)
-  }
-
-  #reportDirectSocketFailure(peer: NodeId, thrown: unknown): void {
-    const error = asError(thrown)
-    this.#onFault({ type: 'no-shortcut', peer, reason: errorCodeOf(error), error })
   }
 
   #reportFailure(peer: NodeId, thrown: unknown): void {
@@ -373,30 +352,4 @@ function faultOf(peer: NodeId, error: Error): Libp2pFault {
     return { type: 'backlog-exceeded', peer, bytes: error.bytes }
   }
   return { type: 'link-failed', peer, reason: errorCodeOf(error), error }
-}
-
-/**
- * The libp2p protocols of links. There is one per version of Weir's protocol, so opening a link
- * also agrees on the version: the node that opens it offers all of them, newest first.
- */
-class LinkProtocols {
-  /** Carry the frames on the libp2p stream itself. */
-  readonly frames: string[] = []
-  /** Open a direct socket for the frames. */
-  readonly direct: string[] = []
-  readonly #versions = new Map<string, number>()
-
-  constructor(topic: string) {
-    for (const version of SUPPORTED_PROTOCOL_VERSIONS) {
-      const frames = `/weir/frames/${version}/${topic}`
-      const direct = `/weir/shortcut/${version}/${topic}`
-      this.frames.push(frames)
-      this.direct.push(direct)
-      this.#versions.set(frames, version).set(direct, version)
-    }
-  }
-
-  versionOf(protocol: string | undefined): number {
-    return this.#versions.get(protocol ?? '') ?? OLDEST_PROTOCOL_VERSION
-  }
 }

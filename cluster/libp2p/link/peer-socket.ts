@@ -2,15 +2,19 @@ import type { Duplex } from 'node:stream'
 import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
 import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
-import { Keepalive, type KeepaliveMode } from './keepalive.ts'
+import { Keepalive } from './keepalive.ts'
 import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
 const RESOLVED = Promise.resolve()
 
-/** A direct socket between two peers that carries only their frames; see `openDirectSocket`. */
+/** A direct socket between two peers that carries only their frames; see `DirectLinks`. */
 export class PeerSocket implements PeerChannel {
-  readonly keepalive: Keepalive
+  readonly keepalive = new Keepalive(
+    () => this.#write(KEEPALIVE),
+    (error) => this.abort(error),
+    'on-demand',
+  )
   readonly #socket: Duplex
   readonly #closed: Promise<void>
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
@@ -22,12 +26,7 @@ export class PeerSocket implements PeerChannel {
   #isCorked = false
   #pauseTimer: NodeJS.Timeout | undefined
 
-  constructor(socket: Duplex, keepaliveMode?: KeepaliveMode) {
-    this.keepalive = new Keepalive(
-      () => this.#write(KEEPALIVE),
-      (error) => this.abort(error),
-      keepaliveMode,
-    )
+  constructor(socket: Duplex) {
     this.#socket = socket
     this.#closed = new Promise((resolve) => {
       socket.once('close', () => {

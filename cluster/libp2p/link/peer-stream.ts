@@ -17,6 +17,7 @@ export class PeerStream implements PeerChannel {
   readonly keepalive = new Keepalive(
     () => this.#write(KEEPALIVE),
     (error) => this.abort(error),
+    'always',
   )
   readonly #stream: Stream
   #queue: Uint8Array[] = []

@@ -15,29 +15,12 @@ export class SharedPort {
   /** Sockets that have not sent any data yet. */
   readonly #unidentifiedSockets = new Set<Socket>()
 
-  /** Resolves to the socket that starts with this token. Rejects when the signal aborts. */
-  async acceptSocket(token: Uint8Array, signal: AbortSignal): Promise<Socket> {
-    const key = tokenKey(token)
-    try {
-      return await new Promise((resolve, reject) => {
-        signal.addEventListener('abort', () => reject(signal.reason))
-        this.#expectedTokens.set(key, (socket) => {
-          // A token is valid only once, because an attacker could read and reuse it.
-          this.#expectedTokens.delete(key)
-          resolve(socket)
-        })
-      })
-    } finally {
-      this.#expectedTokens.delete(key)
-    }
+  /** Passes each socket that starts with this token to `onSocket`. */
+  accept(token: Uint8Array, onSocket: (socket: Socket) => void): void {
+    this.#expectedTokens.set(tokenKey(token), onSocket)
   }
 
-  /** Passes each socket that starts with this token to `accept`. */
-  acceptAll(token: Uint8Array, accept: (socket: Socket) => void): void {
-    this.#expectedTokens.set(tokenKey(token), accept)
-  }
-
-  /** Undoes `acceptAll`. */
+  /** Undoes `accept`. */
   stopAccepting(token: Uint8Array): void {
     this.#expectedTokens.delete(tokenKey(token))
   }
@@ -69,8 +52,7 @@ export class SharedPort {
     }
     server.removeAllListeners('connection')
     server.on('connection', (socket) => {
-      const isFull = this.#unidentifiedSockets.size >= MEMBERS_MAX
-      if (this.#expectedTokens.size === 0 || isFull) passToLibp2p(socket)
+      if (this.#unidentifiedSockets.size >= MEMBERS_MAX) passToLibp2p(socket)
       else this.#identify(socket, passToLibp2p)
     })
   }

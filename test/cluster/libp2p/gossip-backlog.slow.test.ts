@@ -1,4 +1,5 @@
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { Links } from '../../../cluster/libp2p/link/links.ts'
 import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../support/network/transport-recorder.ts'
 
@@ -6,7 +7,12 @@ const FRAMES = 200
 const PROBE = 0
 const GOSSIP_INTERVAL_MS = 100
 const transports = new Libp2pTransports()
-afterEach(() => transports.stopAll())
+// Only gossipsub carries broadcasts here, so the first one that arrives shows that it is ready.
+beforeEach(() => void vi.spyOn(Links.prototype, 'peersWithoutGossip').mockReturnValue([]))
+afterEach(async () => {
+  await transports.stopAll()
+  vi.restoreAllMocks()
+})
 
 /** Two linked transports. The peer has sent one frame to the sender. */
 async function startPair() {

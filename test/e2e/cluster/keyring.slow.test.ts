@@ -62,7 +62,6 @@ test('running nodes follow the steps of the manual, and keep all counts and link
 
 if (runsAllCases()) {
   test('a linked node that has only the removed key is cut off, and the others stay linked', async () => {
-    // The last nodes know enough members to open direct links.
     const cluster = await clusterOfTest(4, QUOTA_RULES, HASHED_LIMITS)
     const nodes = cluster.live
     const [first] = nodes as [RealNode]

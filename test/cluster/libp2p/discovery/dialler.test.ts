@@ -16,12 +16,13 @@ test('a dial that times out leaves nothing at the signal of its seed', async () 
   const faults: Libp2pFault[] = []
   const dependencies = {
     node: { peerId: 'self', dial },
+    directLinks: { dial: async () => undefined },
     refusedLinks: new RefusedLinks({ has: () => false, isConnected: () => false }),
     onFault: faults.push.bind(faults),
   }
   const { signal } = new AbortController()
   const dialler = new Dialler(dependencies as never, 1)
-  await dialler.dial('/ip4/127.0.0.1/tcp/1', undefined, signal, 'connection')
+  await dialler.dial('/ip4/127.0.0.1/tcp/1', undefined, signal, 'eager')
   expect(faults).toMatchObject([{ type: 'dial-failed', reason: 'TimeoutError' }])
   expect([combine.mock.calls.length, getEventListeners(signal, 'abort').length]).toEqual([0, 0])
 })

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { afterEach, describe, expect, test } from 'vitest'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { DIAL_DELAY_MS } from '../../../../cluster/libp2p/resource-limits.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
@@ -91,11 +91,17 @@ test('a seed is not dialled if the node there has already connected', async () =
   const toB = await Detour.open(portOf(b.addresses[0]))
   a.join(toB.address)
   await until('a has connected', () => toB.isQuiet)
+  // The delay of the seed does not pass during the handshake, however busy the machine is.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   new Recorder(b)
+  while (!recorder.isLinked(b.self)) await nextTurn()
   b.addPeer(a.self, [`/ip4/127.0.0.1/tcp/${toA.port}`])
-  await until('they are linked', () => recorder.isLinked(b.self))
+  await vi.advanceTimersByTimeAsync(DIAL_DELAY_MS)
+  vi.useRealTimers()
+  await until('a has connected for gossipsub', () => toB.connections >= 2)
   await sleep(2 * DIAL_DELAY_MS)
-  // One connection of libp2p, and one for frames.
+  // The link, and a connection of libp2p.
   expect([toB.connections, toA.connections]).toEqual([2, 0])
   for (const detour of [toA, toB]) detour.close()
 })

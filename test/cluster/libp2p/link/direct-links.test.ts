@@ -1,9 +1,13 @@
 import { once } from 'node:events'
-import { connect } from 'node:net'
-import { afterEach, expect, test } from 'vitest'
+import { readFileSync } from 'node:fs'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { createServer as createTlsServer } from 'node:tls'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { parsePeerAddress } from '../../../../cluster/libp2p/discovery/peer-address.ts'
 import { DirectHandshake, readBytes } from '../../../../cluster/libp2p/link/direct-handshake.ts'
+import { TOKEN_BYTES } from '../../../../cluster/libp2p/link/shared-port.ts'
 import {
+  DIRECT_HANDSHAKE_TIMEOUT_MS,
   RATIONED_TARGETS_MIN,
   RELINK_PAUSE_MS,
 } from '../../../../cluster/libp2p/resource-limits.ts'
@@ -11,6 +15,7 @@ import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/id
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
 import type { Libp2pTransportOptions } from '../../../../cluster/libp2p/transport.ts'
 import { SMALL_CLUSTER_MEMBERS_MAX } from '../../../../cluster/membership/cluster-mode.ts'
+import { Authority } from '../../../support/network/certificates.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 
@@ -18,7 +23,7 @@ const secret = generatePreSharedKey()
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())
 
-/** A node that knows so many peers that it opens direct links. */
+/** A node that knows so many peers that its dials take turns. */
 async function start(name: string, options: Partial<Libp2pTransportOptions> = {}) {
   const transport = await transports.start(name, { preSharedKey: secret, ...options })
   const heard = new Recorder(transport)
@@ -31,19 +36,29 @@ type Node = Awaited<ReturnType<typeof start>>
 const dial = (from: Node, { transport }: Node) =>
   from.transport.addPeer(transport.self, transport.addresses)
 
+async function diallerWith(key: Uint8Array) {
+  const identity = await createIdentity()
+  const options = { identity, secret: key, topic: 'weir/test' }
+  return { handshake: new DirectHandshake(options, () => undefined), self: nodeIdOf(identity) }
+}
+
+/** Returns the port of a server on loopback. */
+async function serve(onSocket: (socket: Socket) => void): Promise<number> {
+  const server = createServer((socket) => onSocket(socket.on('error', () => undefined)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
 /** Opens a socket to a node as a dialler would, and reads the node's greeting. */
 async function greetedBy({ transport }: Node, key = secret) {
-  const identity = await createIdentity()
-  const handshake = new DirectHandshake(
-    { identity, secret: key, topic: 'weir/test' },
-    () => undefined,
-  )
+  const { handshake, self } = await diallerWith(key)
   const { host, port } = parsePeerAddress(transport.addresses[0] as string)
   const plain = connect({ host, port }).on('error', () => undefined)
   await once(plain, 'connect')
   const socket = await handshake.connect(plain, new AbortController().signal)
   const { peer } = await handshake.readGreeting(socket, 'acceptor')
-  return { handshake, socket, peer, self: nodeIdOf(identity) }
+  return { handshake, socket, peer, self }
 }
 
 test('two nodes that dial each other keep one link, which also carries their first broadcast', async () => {
@@ -98,6 +113,8 @@ test('a node links a peer that has the secret and signs this session', async () 
   const node = await start('a')
   const { handshake, socket, peer, self } = await greetedBy(node)
   expect(peer).toBe(node.transport.self)
+  expect(socket.getProtocol()).toBe('TLSv1.3')
+  expect(socket.getCipher().name).toBe('TLS_CHACHA20_POLY1305_SHA256')
   socket.write(await handshake.greeting(socket, 'dialler'))
   expect([...(await readBytes(socket, 1))]).toEqual([1])
   expect(node.heard.linkEvents).toEqual([`linked ${self}`])
@@ -124,6 +141,70 @@ test('a handshake that began before its key was removed opens no link', async ()
 
 test('a peer with another secret gets no greeting', async () => {
   await expect(greetedBy(await start('a'), generatePreSharedKey())).rejects.toThrow()
+})
+
+test('a server with a certificate instead of the key is not taken for a node', async () => {
+  const authority = new Authority()
+  onTestFinished(() => authority.remove())
+  const { cert, key } = authority.issue('other', 'peer')
+  const server = createTlsServer({ cert: readFileSync(cert), key: readFileSync(key) })
+  const port = await serve((socket) => {
+    socket.once('readable', () => {
+      socket.unshift((socket.read() as Buffer).subarray(TOKEN_BYTES))
+      server.emit('connection', socket)
+    })
+  })
+  // As if every certificate were valid.
+  vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const { handshake } = await diallerWith(secret)
+  const socket = connect({ host: '127.0.0.1', port })
+  await once(socket, 'connect')
+  await expect(handshake.connect(socket, new AbortController().signal)).rejects.toThrow(
+    /certificate|key/,
+  )
+})
+
+test('a node whose link is refused reports that, and lists the address', async () => {
+  const a = await start('a', { allow: [nodeIdOf(await createIdentity())] })
+  const b = await start('b', { seeds: a.transport.addresses })
+  await expect
+    .poll(() => transports.faults('b'))
+    .toContainEqual(expect.objectContaining({ type: 'link-failed', reason: 'LinkRefusedError' }))
+  expect(b.transport.listRefusedLinks?.(true)).toHaveLength(1)
+})
+
+// Otherwise it would soon enforce the full limits alone.
+test('a new node knows that its seed answers while that is still starting', async () => {
+  const seed = await transports.start('seed')
+  const node = await transports.start('node', { seeds: seed.addresses })
+  const heard = new Recorder(node)
+  await until('it has an answer', () => node.listRefusedLinks?.(true).length === 1)
+  new Recorder(seed)
+  await until('they are linked', () => heard.isLinked(seed.self))
+  expect(node.listRefusedLinks?.(true)).toEqual([])
+})
+
+test('a node that is its own seed does not count as refusing itself', async () => {
+  const node = await transports.start('node')
+  new Recorder(node)
+  node.join(node.addresses[0]?.split('/p2p/')[0] as string)
+  await until('it has found itself', () =>
+    transports.faults('node').some(({ type }) => type === 'self-dialled'),
+  )
+  expect(node.listRefusedLinks?.(true)).toEqual([])
+})
+
+test('with few peers, a host that accepts a socket and stays silent ends the dial after its timeout', async () => {
+  const port = await serve((socket) => socket.resume())
+  new Recorder(await transports.start('node', { seeds: [`127.0.0.1:${port}`], dialTimeoutMs: 50 }))
+  // The longer timeout of the handshake would allow only one.
+  const timeouts = () =>
+    transports
+      .faults('node')
+      .filter((fault) => 'reason' in fault && fault.reason === 'TimeoutError')
+  await until('two dials have ended', () => timeouts().length >= 2, 2 * DIRECT_HANDSHAKE_TIMEOUT_MS)
+  expect(timeouts()[0]).toMatchObject({ type: 'dial-failed' })
 })
 
 test('a peer that is not on the allow list is refused', async () => {

@@ -107,6 +107,7 @@ test('gossip uses the stream of libp2p while the link is congested', async () =>
 })
 
 test('a peer that does not offer it gets gossip on the stream of libp2p', async () => {
+  vi.spyOn(Links.prototype, 'peersWithoutGossip').mockReturnValue([])
   const sendGossip = vi.spyOn(Links.prototype, 'sendGossip')
   const sender = await transports.start('sender')
   new Recorder(sender)

@@ -24,6 +24,20 @@ function check(intervals: number, ...ends: End[]): void {
   for (let at = 0; at < intervals; at++) for (const { keepalive } of ends) keepalive.check()
 }
 
+test('an end that always sends keepalives omits the one after a frame', () => {
+  let sent = 0
+  const keepalive = new Keepalive(
+    () => sent++,
+    () => undefined,
+    'always',
+  )
+  keepalive.onSent()
+  keepalive.check()
+  expect(sent).toBe(0)
+  keepalive.check()
+  expect(sent).toBe(1)
+})
+
 describe('keepalives on demand', () => {
   test('answer a frame once, and leave an idle link open', () => {
     const [a, b] = [new End(), new End()]

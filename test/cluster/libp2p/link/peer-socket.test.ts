@@ -4,7 +4,10 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { encodeFrame, OversizeFrameError } from '../../../../cluster/libp2p/link/frame-codec.ts'
 import { SendQueueFullError } from '../../../../cluster/libp2p/link/peer-channel.ts'
 import { PeerSocket } from '../../../../cluster/libp2p/link/peer-socket.ts'
-import { KEEPALIVES_MISSED_MAX } from '../../../../cluster/libp2p/resource-limits.ts'
+import {
+  KEEPALIVE_ANSWER_INTERVALS,
+  KEEPALIVES_MISSED_MAX,
+} from '../../../../cluster/libp2p/resource-limits.ts'
 import { FRAME_BYTES_MAX } from '../../../../cluster/wire/resource-limits.ts'
 import { until } from '../../../support/network/libp2p-transports.ts'
 
@@ -105,36 +108,26 @@ describe('the other end of a peer socket', () => {
     expect(third - second).toBeGreaterThan(45)
   })
 
-  test('gets keepalives, which are not frames, and is closed if it sends nothing', async () => {
+  test('answers a frame with a keepalive, which is no frame, and is closed if it does not', async () => {
     const [near, far] = await pair()
     const received: Uint8Array[] = []
     const peerSocket = new PeerSocket(near)
     const ended = peerSocket.run((frame) => received.push(frame))
     const other = new PeerSocket(far)
     void other.run((frame) => received.push(frame))
-    for (let interval = 0; interval <= 2 * KEEPALIVES_MISSED_MAX; interval++) {
-      const before = [near.bytesRead, far.bytesRead]
-      for (const { keepalive } of [peerSocket, other]) keepalive.check()
-      await until('both have heard the other', () => {
-        return near.bytesRead > (before[0] ?? 0) && far.bytesRead > (before[1] ?? 0)
-      })
+    const check = ({ keepalive }: PeerSocket, intervals: number) => {
+      for (let interval = 0; interval < intervals; interval++) keepalive.check()
     }
-    other.send(Uint8Array.of(1))
-    await until('a frame comes as ever', () => received.length > 0)
-    expect(received).toEqual([Uint8Array.of(1)])
-    for (let missed = 0; missed <= KEEPALIVES_MISSED_MAX; missed++) peerSocket.keepalive.check()
-    expect(await ended).toEqual(new Error('nothing has been heard of the peer for 12.5 s'))
-  })
-
-  test('sends no keepalive after a frame', async () => {
-    const [near] = await pair()
-    const written = vi.spyOn(near, 'write')
-    const peerSocket = new PeerSocket(near)
     peerSocket.send(Uint8Array.of(1))
-    peerSocket.keepalive.check()
-    expect(written).toHaveBeenCalledTimes(1)
-    peerSocket.keepalive.check()
-    expect(written).toHaveBeenCalledTimes(2)
+    await until('the frame arrives', () => received.length > 0)
+    check(other, KEEPALIVE_ANSWER_INTERVALS)
+    await until('the keepalive arrives', () => near.bytesRead > 0)
+    check(peerSocket, 2 * KEEPALIVES_MISSED_MAX)
+    expect(received).toEqual([Uint8Array.of(1)])
+
+    expect(peerSocket.send(Uint8Array.of(2))).toBe(true)
+    check(peerSocket, KEEPALIVES_MISSED_MAX + 1)
+    expect(await ended).toEqual(new Error('nothing has been heard of the peer for 12.5 s'))
   })
 
   test('is closed without an error on request', async () => {

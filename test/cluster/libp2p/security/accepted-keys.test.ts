@@ -1,7 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { createIdentity, nodeIdOf } from '../../../../cluster/libp2p/security/identity.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
-import { CONNECTED_NODES_MAX } from '../../../../cluster/membership/cluster-mode.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 
@@ -9,16 +7,10 @@ const [OLD, NEW] = [generatePreSharedKey(), generatePreSharedKey()]
 const transports = new Libp2pTransports()
 afterEach(() => transports.stopAll())
 
-describe.each([
-  ['a connection of libp2p', 0],
-  ['a direct link', CONNECTED_NODES_MAX],
-])('%s', (_kind, knownPeers) => {
+describe('a link', () => {
   async function start(name: string, preSharedKey: Uint8Array, ...acceptedKeys: Uint8Array[]) {
     const transport = await transports.start(name, { preSharedKey, acceptedKeys })
-    const heard = new Recorder(transport)
-    for (let peer = 0; peer < knownPeers; peer++)
-      transport.addPeer(nodeIdOf(await createIdentity()), [])
-    return { transport, heard }
+    return { transport, heard: new Recorder(transport) }
   }
   type Node = Awaited<ReturnType<typeof start>>
   const dial = (from: Node, { transport }: Node) =>

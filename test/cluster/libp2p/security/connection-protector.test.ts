@@ -34,16 +34,17 @@ test.each([
     (method) => vi.spyOn(xsalsa20.prototype, method).mock.contexts,
   ) as [unknown[], unknown[]]
   const node = await transports.start('node', { preSharedKey: KEY, acceptedKeys })
-  const heard = new Recorder(node)
+  new Recorder(node)
   const { host, port } = parsePeerAddress(node.addresses[0] as string)
   for (const bytes of [0, 10, 24, 100, 2_000]) {
     const socket = connect({ host, port }).on('error', () => undefined)
     socket.end(Buffer.alloc(bytes, 'x')).resume()
     await once(socket, 'close')
   }
-  const peer = await transports.start('peer', { preSharedKey: KEY, seeds: node.addresses })
-  new Recorder(peer)
-  await until('the peer is linked', () => heard.isLinked(peer.self))
+  const before = new Set(used).size
+  new Recorder(await transports.start('peer', { preSharedKey: KEY, seeds: node.addresses }))
+  // Each end has one for each direction, and the node tries a key with another one.
+  await until('the peer has connected', () => new Set(used).size >= before + 5)
   await transports.stop('peer')
 
   const open = () => new Set(used.filter((cipher) => !finalised.includes(cipher))).size
