@@ -128,10 +128,9 @@ export class MessageHandler {
   }
 
   #onHeartbeat(from: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
-    const { heartbeats, refusals, membershipSync, antiEntropy } = this.#parts
+    const { heartbeats, membershipSync, antiEntropy } = this.#parts
     heartbeats.onHeartbeat(from, heartbeat, nowMs)
     const known = this.#membership.record(from)
-    refusals.onHeartbeat(from, heartbeat.sentMs)
     // The peer may have restarted since this heartbeat. Only a process that still runs answers.
     if (known !== undefined && heartbeat.incarnation < known.incarnation)
       membershipSync.onOutdatedPeer(from, nowMs)

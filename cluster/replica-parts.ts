@@ -116,7 +116,7 @@ function createMemberParts(
   )
   const suspectsSplit = (atMs: number) => forwarder.suspectsSplit(atMs)
   const replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
-  const refusals = new Refusals({ membership, peerMetadata, outbox }, options, nowMs)
+  const refusals = new Refusals({ membership, outbox }, options, nowMs)
   const weightTables = new PartitionWeightTables(membership, outbox)
   const membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, refusals)
   const parts = {

@@ -364,7 +364,6 @@ export class Replica {
     // No owner is about to appear, and a held check would miss the deadline of its client.
     if (joinBarrier.isLookupLate) ownershipTransfer.stopWaiting()
     if (!ready || !this.entries.mayJoin(nowMs) || this.peerMetadata.hasActiveOldPeer) return
-    if (this.refusals.isUncertain(nowMs)) return
     if (membership.linkedPeers().length === 0) {
       if (!this.peerMetadata.mayStartAlone) return
       outbox.emit({ type: 'joined_alone' })

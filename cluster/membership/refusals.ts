@@ -7,11 +7,10 @@ import {
   type Objection,
 } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import { CLOCK_AHEAD_MS_MAX, START_AHEAD_MS_MAX } from './clock-offsets.ts'
+import { START_AHEAD_MS_MAX } from './clock-offsets.ts'
 import { SEED_JOIN_TIMEOUT_MS } from './join-barrier.ts'
 import { isRingState } from './member-record.ts'
 import type { Membership } from './membership.ts'
-import type { PeerMetadataTable } from './peer-metadata.ts'
 import type { SeedContactOptions } from './seed-contact.ts'
 
 /** A node in service is refused after this time. Lower: peers that all restart could make it unready. */
@@ -26,7 +25,6 @@ export interface RefusalsOptions extends Pick<SeedContactOptions, 'joinsCluster'
 
 interface RefusalsDependencies {
   readonly membership: Membership
-  readonly peerMetadata: Pick<PeerMetadataTable, 'release'>
   readonly outbox: Outbox
 }
 
@@ -47,9 +45,6 @@ interface PeerRefusal extends Refusal {
   readonly heldUntilMs?: number | undefined
 }
 
-/** Nodes of this release send no objections. They refuse a start more than `CLOCK_AHEAD_MS_MAX` in the future. */
-const SILENT_RELEASE = '0.7.0'
-const UNSTATED: Objection = { reason: 'unstated' }
 const REFUSED: Objection = { reason: 'refused' }
 
 /**
@@ -76,7 +71,6 @@ export class Refusals {
   addresses: readonly string[] = NO_ADDRESSES
   readonly #peers = new Map<NodeId, PeerRefusal>()
   readonly #membership: Membership
-  readonly #peerMetadata: Pick<PeerMetadataTable, 'release'>
   readonly #outbox: Outbox
   readonly #options: RefusalsOptions
   /** A node without seeds is active at once. It is new until its former peers have dialled it. */
@@ -84,18 +78,13 @@ export class Refusals {
   #outnumberedSinceMs: number | undefined
   /** Whether it has had no peer since it was refused. A restart of its seed must not put it in service. */
   #wasRefused = false
-  /** Whether a heartbeat has shown that peers of `SILENT_RELEASE` take this node as a member. */
-  #isTaken = false
-  /** Since when this joiner waits for that. */
-  #awaitedSinceMs: number | undefined
 
   constructor(
-    { membership, peerMetadata, outbox }: RefusalsDependencies,
+    { membership, outbox }: RefusalsDependencies,
     options: RefusalsOptions,
     nowMs: number,
   ) {
     this.#membership = membership
-    this.#peerMetadata = peerMetadata
     this.#outbox = outbox
     this.#options = options
     this.#newUntilMs = options.joinsCluster ? nowMs : nowMs + SEED_JOIN_TIMEOUT_MS
@@ -115,11 +104,6 @@ export class Refusals {
     return this.isRefused && this.#membership.self.state === 'active' ? REFUSED : undefined
   }
 
-  /** Whether this joiner does not know yet if its peers of `SILENT_RELEASE` take it. */
-  isUncertain(nowMs: number): boolean {
-    return this.#awaitedSinceMs !== undefined && nowMs - this.#awaitedSinceMs < REFUSAL_MS
-  }
-
   /** Call it after the members of the message are merged. */
   onSync(from: NodeId, { members, objection }: MembershipSyncMessage, nowMs: number): void {
     const record = members.find(({ id }) => id === from)
@@ -132,18 +116,10 @@ export class Refusals {
     const own = this.#objectionTo(record, startMs, nowMs)
     // A later process with this identity keeps ending the links, and each new one begins without objection.
     const heldUntilMs = objection?.reason === 'identity' ? nowMs + OUTDATED_MS : before?.heldUntilMs
-    const isHeld = heldUntilMs !== undefined || before?.theirs === UNSTATED
+    const isHeld = heldUntilMs !== undefined
     const theirs = this.#applying(objection) ?? (isHeld ? before?.theirs : undefined)
     this.#set(from, { name: record.name, state: record.state, startMs, own, theirs, heldUntilMs })
     this.tick(nowMs)
-  }
-
-  /** If the clock of any other host has reached the start of this node, those of silent peers should have, too. */
-  onHeartbeat(from: NodeId, sentMs: number): void {
-    if (this.#isTaken || this.#options.isSibling?.(this.#membership.record(from)?.name ?? ''))
-      return
-    const startMs = startOfIncarnation(this.#membership.self.incarnation)
-    this.#isTaken = startMs <= sentMs + CLOCK_AHEAD_MS_MAX
   }
 
   /** Both ends of this link know that they place keys differently, and have reported it. */
@@ -161,7 +137,6 @@ export class Refusals {
     const isJoining = this.#membership.self.state === 'joining'
     const isOutOfService = isJoining || this.isRefused || this.#wasRefused
     this.addresses = this.#options.listRefusedLinks?.(isOutOfService) ?? NO_ADDRESSES
-    if (isJoining) this.#followSilentPeers(nowMs)
     this.#endObjections(nowMs)
     let [inRing, refusing] = [0, this.addresses.length]
     for (const { state, theirs } of this.#peers.values()) {
@@ -184,22 +159,10 @@ export class Refusals {
     this.isReported = hasLasted
   }
 
-  #followSilentPeers(nowMs: number): void {
-    const silent = (this.#isTaken ? [] : this.#membership.linkedPeers())
-      .filter((id) => this.#peerMetadata.release(id) === SILENT_RELEASE)
-      .flatMap((id) => this.#membership.record(id) ?? [])
-      .filter(({ state }) => !isGone(state))
-    this.#awaitedSinceMs = silent.length > 0 ? (this.#awaitedSinceMs ?? nowMs) : undefined
-    if (this.isUncertain(nowMs)) return
-    for (const { id, name, state } of silent)
-      if (!this.#peers.has(id)) this.#set(id, { name, state, startMs: 0, theirs: UNSTATED })
-  }
-
   #endObjections(nowMs: number): void {
     for (const [peer, refusal] of this.#peers) {
       const { theirs, heldUntilMs = nowMs } = refusal
-      const hasEnded = theirs === UNSTATED ? this.#isTaken : heldUntilMs < nowMs
-      if (hasEnded || this.#applying(theirs) !== theirs)
+      if (heldUntilMs < nowMs || this.#applying(theirs) !== theirs)
         this.#set(peer, { ...refusal, theirs: undefined, heldUntilMs: undefined })
     }
   }

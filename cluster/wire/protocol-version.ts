@@ -18,9 +18,9 @@ export const OLDEST_PROTOCOL_VERSION = 2
 
 /**
  * The oldest release whose nodes may be members. The protocol version alone does not keep older ones
- * out: releases 0.2.0 to 0.6.0 have version 2, too, but know neither `fair` nor the levels of `overshoot`.
+ * out: releases 0.2.0 to 0.7.0 have version 2, too, but send no objections and know no seats of `overshoot`.
  */
-export const OLDEST_MEMBER_RELEASE = '0.7.0'
+export const OLDEST_MEMBER_RELEASE = '0.8.0'
 
 /**
  * Snapshots always have frames of this version, and every release can read it. An older release can

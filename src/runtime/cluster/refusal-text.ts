@@ -27,12 +27,11 @@ export function reportRefusal({
       'identity',
       `a process with the identity of ${refused} has started later: correct a clock that is behind, or give each node its own identity.key`,
     ],
-    ['unstated', 'their clocks probably differ, and this node is ahead: synchronise them (NTP)'],
     ['refused', `other nodes refuse ${objector}: its log names the cause`],
     ['full', 'the cluster has the maximum number of members: run fewer nodes'],
   ]).get(reason)
   const detail = `${objector} refuses ${refused}, because ${why ?? 'of a reason that its log names'}`
-  return { node: name, reason: reason === 'unstated' ? 'clock' : reason, detail }
+  return { node: name, reason, detail }
 }
 
 export function reportRefusedLink(address: string): RefusalReport {

@@ -9,7 +9,7 @@ const DESCRIPTION = {
   gossipIntervalMs: 500,
   fanout: 3,
   keyPlacement: 'aaaa',
-  release: '0.7.0',
+  release: '0.8.0',
 }
 
 function clusterOf(descriptions: Record<string, NodeDescription>): VirtualCluster {
@@ -25,7 +25,7 @@ function view(cluster: VirtualCluster, id: NodeId) {
 }
 
 describe('a node that places keys differently', () => {
-  const other = { ...DESCRIPTION, keyPlacement: 'bbbb', release: '0.8.0' }
+  const other = { ...DESCRIPTION, keyPlacement: 'bbbb', release: '0.9.0' }
   const cluster = clusterOf({ n1: DESCRIPTION, n2: DESCRIPTION, n3: other })
 
   it('is refused by the others, which work together', () => {
@@ -61,7 +61,7 @@ describe('a node that places keys differently', () => {
 })
 
 describe('a node whose release is too old', () => {
-  const old = { ...DESCRIPTION, release: '0.6.0' }
+  const old = { ...DESCRIPTION, release: '0.7.0' }
 
   it('is refused, and learns it although it places keys alike', () => {
     const cluster = clusterOf({ n1: DESCRIPTION, n2: DESCRIPTION, n3: old })
@@ -70,12 +70,12 @@ describe('a node whose release is too old', () => {
     expect(cluster.events(n1)).toContainEqual({
       type: 'peer_incompatible',
       peer: n3,
-      release: '0.6.0',
+      release: '0.7.0',
     })
     expect(cluster.events(n3)).toContainEqual({
       type: 'peer_incompatible',
       peer: n1,
-      release: '0.7.0',
+      release: '0.8.0',
     })
   })
 

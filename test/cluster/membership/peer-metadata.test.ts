@@ -38,7 +38,7 @@ describe('the settings of a node', () => {
     const outbox = new Outbox()
     const metadata = new PeerMetadataTable(SETTINGS, linked(), outbox)
     for (const peer of [n2, n3]) metadata.setProtocolVersion(peer, OLDEST_PROTOCOL_VERSION)
-    metadata.setDescription(n3, { ...SETTINGS, release: '0.6.0' })
+    metadata.setDescription(n3, { ...SETTINGS, release: '0.7.0' })
     takeSent(outbox)
     const changed = { type: 'settings', ...SETTINGS, rules: 'xyz' }
     metadata.setRulesVersion('xyz')
@@ -86,7 +86,7 @@ describe('a peer', () => {
   it('whose release is too old keeps this node from joining while it is linked and active', () => {
     const metadata = new PeerMetadataTable(own, linked(), new Outbox())
     metadata.setProtocolVersion(n2, 2)
-    metadata.setDescription(n2, { ...own, release: '0.6.0' })
+    metadata.setDescription(n2, { ...own, release: '0.7.0' })
     metadata.setState(n2, 'joining')
     expect(metadata.hasActiveOldPeer).toBe(false)
     metadata.setState(n2, 'active')
@@ -102,12 +102,12 @@ describe('a peer', () => {
     metadata.setDescription(n2, own)
     metadata.setDescription(n3, SETTINGS)
     expect([metadata.incompatiblePeers(), outbox.takeEffects().events]).toEqual([[], []])
-    const other = { ...SETTINGS, keyPlacement: 'bbbb', release: '0.7.0' }
+    const other = { ...SETTINGS, keyPlacement: 'bbbb', release: '0.8.0' }
     metadata.setDescription(n2, other)
     metadata.setDescription(n2, { ...other, rules: 'changed' })
     expect(metadata.incompatiblePeers()).toEqual([n2])
     expect(outbox.takeEffects().events).toEqual([
-      { type: 'peer_incompatible', peer: n2, release: '0.7.0' },
+      { type: 'peer_incompatible', peer: n2, release: '0.8.0' },
     ])
   })
 })

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { SEED_JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { REFUSAL_MS } from '../../../cluster/membership/refusals.ts'
 import { PROTOCOL_VERSION } from '../../../cluster/wire/protocol-version.ts'
@@ -124,48 +124,6 @@ it.each([3_000, -3_000])(
     expect(events.filter(({ type }) => type === 'peer_refused')).toEqual([])
   },
 )
-
-describe.each([3, 10])('among %i nodes, the peers of 0.7.0 send no objection', (nodes) => {
-  const last = `n${nodes}` as NodeId
-
-  function joinWithClock(offsetMs: number): VirtualCluster {
-    const description = { rules: 'abc', gossipIntervalMs: 500, fanout: 3, release: '0.7.0' }
-    const cluster = clusterWithoutLast({ nodes, overrides: () => ({ description }) })
-    for (const id of cluster.ids.slice(0, -1))
-      vi.spyOn(refusalsOf(cluster, id), 'onSync').mockReturnValue()
-    startWithClock(cluster, last, offsetMs)
-    return cluster
-  }
-
-  it('and a joiner whose clock is ahead stays out until they take it', () => {
-    const cluster = joinWithClock(12_000)
-    expect(stateOf(cluster, last)).toBe('joining')
-    cluster.advance(2_000)
-    expect([refusedNodes(cluster), isEverExact(cluster, last)]).toEqual([[last], false])
-    cluster.advance(7_000)
-    expect([stateOf(cluster, last), reasonsOf(cluster, last)]).toEqual(['active', []])
-  })
-
-  it('and a joiner with the right clock is never refused', () => {
-    const cluster = joinWithClock(0)
-    expect(stateOf(cluster, last)).toBe('active')
-    expect(cluster.events(last).filter(({ type }) => type.endsWith('_refused'))).toEqual([])
-  })
-})
-
-it('a joiner needs no heartbeat of the last peer of 0.7.0', () => {
-  const description = { rules: 'abc', gossipIntervalMs: 500, fanout: 3, release: '0.7.0' }
-  const cluster = clusterWithoutLast({ descriptions: { n1: description } })
-  const node = cluster.node(n1)
-  const drain = node.drain.bind(node)
-  vi.spyOn(node, 'drain').mockImplementation((nowMs) => {
-    const effects = drain(nowMs)
-    const messages = effects.messages.filter(({ message }) => message.type !== 'heartbeat')
-    return { ...effects, messages }
-  })
-  startWithClock(cluster, n3, 0)
-  expect([stateOf(cluster, n3), reasonsOf(cluster, n3)]).toEqual(['active', []])
-})
 
 describe('a node without seeds that the others dial', () => {
   const overrides = (id: NodeId) => ({ joinsCluster: id !== n2 })
