@@ -15,8 +15,8 @@ export interface AdmissionReport extends KeyRef {
  *
  * - `reporting`: it still holds tokens that it has admitted before the change.
  * - `settled`: it holds none of them.
- * - `permitting`: all members are settled, and the receiver has the sender's whole list. So a receiver with
- *   release 0.7.0 may divide a total anew.
+ * - `permitting`: all members are settled, and the receiver has the sender's whole list. A receiver treats it
+ *   as `settled`.
  * - `left`: it books no further report.
  */
 export const OVERSHOOT_STAGES = ['reporting', 'settled', 'permitting', 'left'] as const
@@ -110,7 +110,7 @@ export interface OvershootSyncMessage {
   readonly histories?: readonly BucketHistory[] | undefined
   readonly usedUpKeys?: readonly UsedUpKey[] | undefined
 
-  /** Whether all members have made room for the sender in their totals. Absent in release 0.7.0. */
+  /** Whether all members have made room for the sender in their totals. */
   readonly hasSeat?: boolean | undefined
   /**
    * Whether the sender holds no more of any key than its part under `terms`, and the same is true of each

@@ -107,8 +107,8 @@ function leavesLittle(
 
 /**
  * For a rule without headers: the most that a key can have used of its shown limit if it is not near, together
- * with the `heldTokens` that its owner has not acknowledged. It does not rely on `takeOverTokens`, which an
- * owner of release 0.7.0 lacks.
+ * with the `heldTokens` that its owner has not acknowledged. It errs on the safe side: it ignores that
+ * `takeOverTokens` may make a key near sooner.
  */
 export function mostUsedTokens(state: RuleState, heldTokens: number): number {
   const farTokens = Math.min(...state.rule.limits.map((_, index) => leastNearTokens(state, index)))

@@ -5,7 +5,7 @@ import type { OvershootLimits } from '../../limiter/overshoot/overshoot-limits.t
 /** Where a node stands among the nodes that may hold tokens: the members, and those that are leaving. */
 export interface Place {
   readonly others: number
-  /** How many of them have started earlier. Infinite while one of them has release 0.7.0: see `partOf`. */
+  /** How many of them have started earlier. */
   readonly seniors: number
 }
 
@@ -27,8 +27,6 @@ export function fitsAll({ perNode, total }: OvershootLimits, { others }: Place):
  * The tokens of a key that a node may hold. The total is divided among all nodes but the key's owner, and the
  * oldest ones get the remainder: with 5 tokens and 4 nodes, the caps are 2, 2 and 1. So a new pod never moves a
  * token from one running pod to another, and these need not agree on anything when it joins.
- *
- * Release 0.7.0 gives the remainder to other nodes. Beside such a node, this one takes none of it.
  */
 export function partOf(
   { perNode, total }: OvershootLimits,

@@ -60,8 +60,6 @@ export class OvershootPeer {
   roomEpoch = NO_EPOCH
   /** Whether all members have made room for it: see `Seat`. */
   hasSeat = false
-  /** Whether it has release 0.7.0, which knows no seats. */
-  dividesByKey = false
   /** Whether the peer has ever got a complete list from this node, under terms that it knows. */
   #hasOwnList = false
   /** The same while both have had their seats. */
@@ -106,7 +104,8 @@ export class OvershootPeer {
   /** Whether it is settled under the terms of this node, and has seen its last change. */
   isSettled({ terms, epoch }: OwnState): boolean {
     const last = this.#received
-    return last?.terms === terms && last.receiverEpoch === epoch && saysSettled(last)
+    if (last?.terms !== terms || last.receiverEpoch !== epoch) return false
+    return last.stage === 'settled' || last.stage === 'permitting'
   }
 
   get extent(): ListExtent {
@@ -125,8 +124,7 @@ export class OvershootPeer {
     }
     this.heardMs = sentMs
     this.#received = message
-    this.dividesByKey = message.hasSeat === undefined
-    this.hasSeat ||= message.hasSeat ?? message.stage === 'permitting'
+    this.hasSeat ||= message.hasSeat === true
     this.#noteOwnList()
     this.#hasJustReported = message.reports.length > 0
   }
@@ -135,7 +133,7 @@ export class OvershootPeer {
   renewPermission(epochs: Epochs): void {
     const last = this.#received
     if (!last || !epochs.hadTermsSince(last.receiverEpoch, last.terms)) return
-    if (last.hasMadeRoom ?? saysSettled(last)) this.roomEpoch = last.receiverEpoch
+    if (last.hasMadeRoom) this.roomEpoch = last.receiverEpoch
     if (this.extent !== 'all' || last.receiverEpoch < this.#epochMin) return
     this.listEpoch = last.receiverEpoch
   }
@@ -185,7 +183,7 @@ export class OvershootPeer {
     if (sent?.extent !== 'all' || sent.receiverEpoch === 0 || sent.terms !== this.terms) return
     const haveSeats = sent.hasSeat === true && this.hasSeat && sent.receiverEpoch === this.epoch
     this.#hasOwnList = true
-    this.#hasListForTotals ||= haveSeats || this.dividesByKey
+    this.#hasListForTotals ||= haveSeats
   }
 
   /** What the own list says about a key has changed. */
@@ -304,8 +302,4 @@ export class OvershootPeer {
       (!this.hasSeat && last.hasMadeRoom !== hasMadeRoom)
     )
   }
-}
-
-function saysSettled({ stage }: OvershootSyncMessage): boolean {
-  return stage === 'settled' || stage === 'permitting'
 }

@@ -32,7 +32,7 @@ const MESSAGES_PER_CARRIER_MAX = 32
  *
  * - `reporting`: this node still holds tokens that it has admitted in an earlier epoch.
  * - `settled`: it holds none of them.
- * - `agreed`: no member does, and all know the present owners. Release 0.7.0 then divides its totals anew.
+ * - `agreed`: no member does, and all know the present owners.
  */
 type Progress = 'reporting' | 'settled' | 'agreed'
 
@@ -208,7 +208,6 @@ export class OvershootSync implements OvershootPeers {
 
   #advanceProgress(nowMs: number): void {
     const isEarlier = ({ epoch }: HeldAdmission) => epoch !== this.#own.epoch
-    // The first message of a member shows its release, on which this node's place depends.
     const isHeard = (peer: OvershootPeer) => peer.terms !== undefined
     if (
       this.#progress === 'reporting' &&

@@ -36,8 +36,7 @@ export class Seat {
       if (node === self.id) continue
       const incarnation = this.#membership.record(node)?.incarnation ?? 0
       others += 1
-      if (this.#peers.peer(node)?.dividesByKey) seniors = Number.POSITIVE_INFINITY
-      else if (startedBefore({ node, incarnation }, own)) seniors += 1
+      if (startedBefore({ node, incarnation }, own)) seniors += 1
     }
     return { others, seniors }
   }
