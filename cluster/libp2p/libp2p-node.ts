@@ -11,7 +11,6 @@ import {
   type PrivateKey,
   type PubSub,
 } from '@libp2p/interface'
-import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -117,8 +116,6 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
     services: {
       // Gossipsub uses it to learn which peers support gossipsub.
       identify: identify(),
-      // Nodes of 0.7.0 send such pings.
-      ping: ping(),
       pubsub: createGossipsub(options),
       listening: (components: {
         transportManager: { getAddrs(): Multiaddr[] }

@@ -6,8 +6,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { FRAME_BYTES_MAX } from '../../wire/resource-limits.ts'
 import { GOSSIP_IDS_MAX, GOSSIP_RPC_BYTES_MAX } from '../resource-limits.ts'
 
-/** Gossipsub 1.2, at a node that also reads its messages on links. Since 0.8.0, it reads announcements there, too. */
-const MESSAGES_PROTOCOL = '/weir/meshsub/1.2.0'
+/** Gossipsub 1.2, at a node that also reads its messages and announcements on links. */
 const PROTOCOL = '/weir/meshsub-ihave/1.2.0'
 /** The topic of a frame that contains an announcement: the ids of the messages that its sender has. */
 const ANNOUNCEMENT_TOPIC = 'ihave'
@@ -54,10 +53,11 @@ export class GossipOnLinks {
   attach(service: unknown): void {
     const pubsub = service as Gossipsub
     this.#pubsub = pubsub
-    pubsub.multicodecs.unshift(PROTOCOL, MESSAGES_PROTOCOL)
+    pubsub.multicodecs.unshift(PROTOCOL)
     const { sendRpc } = pubsub
     pubsub.sendRpc = (peer, rpc) => {
-      const frame = this.#frameOf(rpc, pubsub.streamsOutbound.get(peer)?.protocol)
+      const readsLink = pubsub.streamsOutbound.get(peer)?.protocol === PROTOCOL
+      const frame = readsLink ? this.#frameOf(rpc) : undefined
       const fits = frame !== undefined && frame.byteLength <= FRAME_BYTES_MAX
       const isSent = fits && this.send(peer as NodeId, frame)
       return isSent || sendRpc.call(pubsub, peer, rpc)
@@ -75,13 +75,12 @@ export class GossipOnLinks {
     if (known === undefined) void this.#workOff(peer, backlog)
   }
 
-  /** Undefined unless the RPC is a single message or announcement, which the peer reads on its link. */
-  #frameOf({ messages, subscriptions, control }: RPC, protocol = ''): Uint8Array | undefined {
-    if (protocol !== PROTOCOL && protocol !== MESSAGES_PROTOCOL) return undefined
+  /** Undefined unless the RPC is a single message or announcement. */
+  #frameOf({ messages, subscriptions, control }: RPC): Uint8Array | undefined {
     const controls = Object.values(control ?? {}).flat()
     if (messages.length + subscriptions.length + controls.length !== 1) return undefined
     const announcement = control?.ihave[0]
-    if (announcement !== undefined && protocol === PROTOCOL) {
+    if (announcement !== undefined) {
       const data = RPC.ControlIHave.encode(announcement)
       return RPC.Message.encode({ topic: ANNOUNCEMENT_TOPIC, data })
     }

@@ -80,7 +80,7 @@ describe('gossipsub', () => {
     expect(IWANT_MESSAGES_MAX * (FRAME_BYTES_MAX + 1_024)).toBeLessThan(GOSSIP_RPC_BYTES_MAX)
   })
 
-  test('sends no more messages at once, even if an older release requests them', async () => {
+  test('sends no more messages at once, even if a peer requests them', async () => {
     const { node, send, received } = await connectedPair()
     for (let count = 0; count < 100; count += 1) {
       await node.services.pubsub.publish(TOPIC, new Uint8Array(FRAME_BYTES_MAX))

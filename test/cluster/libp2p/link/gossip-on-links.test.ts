@@ -140,7 +140,6 @@ test('announcements use the links, and bring a message that the mesh has lost', 
 
 test.each([
   ['/weir/meshsub-ihave/1.2.0', ['link', 'link']],
-  ['/weir/meshsub/1.2.0', ['link', 'stream']],
   ['/meshsub/1.2.0', ['stream', 'stream']],
 ])('a peer with %s gets a message and an announcement by %j', (protocol, expected) => {
   const ways: string[] = []
