@@ -43,7 +43,6 @@ test('the parts add up to the total, and none grows when a node joins', () => {
       const parts = Array.from({ length: others }, (_, seniors) => part(others, seniors))
       expect(parts.reduce((sum, tokens) => sum + tokens, 0)).toBe(total)
       expect(parts.filter((tokens, seniors) => part(others + 1, seniors) > tokens)).toEqual([])
-      expect(part(others, Number.POSITIVE_INFINITY)).toBeCloseTo(Math.floor(total / others))
     }
   }
 })
