@@ -18,7 +18,7 @@ import {
   type Verdict,
 } from './frozen.ts'
 import { messagesOf } from './messages.ts'
-import { framesOf, RELEASES_WITH_FRAMES, releasesSince, samplesOf } from './samples.ts'
+import { framesOf, RELEASES_WITH_FRAMES, releasesSince, rulesFileOf, samplesOf } from './samples.ts'
 
 // Nodes of neighbouring releases form one cluster, so each reads what the other writes.
 
@@ -69,8 +69,8 @@ describe.each(RELEASES_WITH_FRAMES)('a frame of release %s', (release) => {
 test.each(releasesSince('0.4.0'))(
   'equal limits have the same id as in release %s',
   async (release) => {
-    const { json, pathOf } = samplesOf(release)
-    expect(await limitsIdsOf(pathOf('rules.yaml'))).toEqual(
+    const { json } = samplesOf(release)
+    expect(await limitsIdsOf(rulesFileOf(release))).toEqual(
       expect.arrayContaining(json<unknown[]>('limits-ids.json')),
     )
   },

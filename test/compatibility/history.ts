@@ -1,8 +1,9 @@
-import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNode } from './frozen.ts'
 import { CLUSTER_NAME, HISTORY_MS, HISTORY_URLS } from './scenario.ts'
+import { upgradedRules } from './upgrade-steps.ts'
 
 /**
  * Starts a node with copies of the timeline and the usage files in the folder of a release. Returns
@@ -12,9 +13,11 @@ export async function readHistory(folder: string): Promise<unknown[]> {
   const copy = await mkdtemp(join(tmpdir(), 'weir-history-'))
   try {
     await cp(folder, copy, { recursive: true })
+    const rules = join(copy, 'rules.yaml')
+    await writeFile(rules, upgradedRules(await readFile(rules, 'utf8')))
     const node = await createNode({
       name: 'reader',
-      rules: join(copy, 'rules.yaml'),
+      rules,
       timelineFile: join(copy, 'timeline.json'),
       usageFolder: join(copy, 'usage'),
       keysMax: 10_000,

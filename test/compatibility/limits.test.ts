@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { createNode, type NodeOptions } from './frozen.ts'
-import { RELEASES, samplesOf } from './samples.ts'
+import { RELEASES, rulesFileOf, samplesOf } from './samples.ts'
 import {
   CHANGED_LIMIT,
   CLUSTER_NAME,
@@ -35,7 +35,7 @@ async function start(
   release: string,
   options: Omit<NodeOptions, 'rules' | 'clock'> = {},
 ): Promise<WeirNode> {
-  const rules = samplesOf(release).pathOf('rules.yaml')
+  const rules = rulesFileOf(release)
   const node = await createNode({
     ...SMALL_TABLES,
     rules,

@@ -10,7 +10,14 @@ import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
 import { createNode, type NodeOptions, offersOf } from './frozen.ts'
 import { openNode } from './released-node.ts'
-import { framesOf, LAST_RELEASE, RELEASES, releasesSince, samplesOf } from './samples.ts'
+import {
+  framesOf,
+  LAST_RELEASE,
+  RELEASES,
+  releasesSince,
+  rulesFileOf,
+  samplesOf,
+} from './samples.ts'
 import { CLUSTER_NAME, CUSTOMER, CUSTOMER_USE, FIRST_MS, SECOND_MS } from './scenario.ts'
 
 // Nodes that start with the files of a release are the same members and know the same counts.
@@ -19,6 +26,18 @@ import { CLUSTER_NAME, CUSTOMER, CUSTOMER_USE, FIRST_MS, SECOND_MS } from './sce
 const NOW_MS = SECOND_MS + 300_000
 
 const AGE_MS = NOW_MS - SECOND_MS
+
+/** The upgrade steps change the rules of these releases. Release 0.8.0 gives the results these versions. */
+const VERSIONS_AFTER_STEPS: Readonly<Record<string, string>> = {
+  '0.1.0': '1956f741ccedd9b7',
+  '0.2.0': '9dbe3580d6affce1',
+  '0.3.0': '362abccb92906419',
+  '0.4.0': 'b016d76178f55bf9',
+  '0.5.0': '3ecb5705304799c4',
+  '0.6.0': 'f9596cddbd8d7cea',
+  '0.7.0': '534386472049ce94',
+  '0.8.0': '534386472049ce94',
+}
 
 /** What a node logs when it has read the files. */
 function loadedOf(release: string): readonly object[] {
@@ -30,7 +49,7 @@ function loadedOf(release: string): readonly object[] {
 }
 
 function start(release: string, options: Omit<NodeOptions, 'rules' | 'clock'>): Promise<WeirNode> {
-  const rules = samplesOf(release).pathOf('rules.yaml')
+  const rules = rulesFileOf(release)
   return createNode({ ...SMALL_TABLES, rules, clock: { nowMs: () => NOW_MS }, ...options })
 }
 
@@ -148,7 +167,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   })
 
   test('reads the rules file and gives its rules the same version and names', () => {
-    expect(node.status().rules.version).toBe(rulesVersion)
+    expect(node.status().rules.version).toBe(VERSIONS_AFTER_STEPS[release] ?? rulesVersion)
     // Release 0.1.0 has a counter for each override. Now that with the name of the rule counts its keys.
     const expected =
       release === '0.1.0'

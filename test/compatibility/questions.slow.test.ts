@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Exchange, factsOf, recordQuestions } from './questions.ts'
-import { LAST_RELEASE, samplesOf } from './samples.ts'
+import { LAST_RELEASE, rulesFileOf, samplesOf } from './samples.ts'
 
 // Questions and reports are JSON inside a frame. A node ignores one in which it misses a field, and
 // operators then see only a part of their cluster.
@@ -15,7 +15,7 @@ const isCertain = (fact: string) => !fact.startsWith('health: report.problems[]'
 test(`nodes ask and report everything that those of release ${release} do`, {
   timeout: 2 * DEADLINE_MS,
 }, async () => {
-  const { json, pathOf } = samplesOf(release)
+  const { json } = samplesOf(release)
   const released = json<readonly Exchange[]>('questions.json')
   expect(new Set(released.map(([subject]) => subject)).size).toBeGreaterThanOrEqual(23)
   const missingIn = (exchanges: readonly Exchange[]) => {
@@ -23,5 +23,5 @@ test(`nodes ask and report everything that those of release ${release} do`, {
     return factsOf(released).filter((fact) => isCertain(fact) && !facts.includes(fact))
   }
   const isEnough = (exchanges: readonly Exchange[]) => missingIn(exchanges).length === 0
-  expect(missingIn(await recordQuestions(pathOf('rules.yaml'), DEADLINE_MS, isEnough))).toEqual([])
+  expect(missingIn(await recordQuestions(rulesFileOf(release), DEADLINE_MS, isEnough))).toEqual([])
 })

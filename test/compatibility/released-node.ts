@@ -4,7 +4,7 @@ import { onTestFinished } from 'vitest'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { createNode, type WeirNode } from './frozen.ts'
-import { samplesOf } from './samples.ts'
+import { rulesFileOf, samplesOf } from './samples.ts'
 
 /** A node for one test, with the rules of a release and copies of the named samples. Its clock stands still. */
 export async function openNode(
@@ -21,7 +21,7 @@ export async function openNode(
   const node = await createNode({
     ...SMALL_TABLES,
     ...Object.fromEntries(files),
-    rules: pathOf('rules.yaml'),
+    rules: rulesFileOf(release),
     clock: { nowMs: () => nowMs },
   })
   onTestFinished(() => node.close())

@@ -1,5 +1,7 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { upgradedRules } from './upgrade-steps.ts'
 
 const FOLDER = join(import.meta.dirname, 'released')
 
@@ -55,6 +57,13 @@ export function samplesOf(release: string) {
     ruleNames,
     reservations,
   }
+}
+
+/** A copy of a rules file of the release, after the upgrade steps. Each run of tests removes its temporary files. */
+export function rulesFileOf(release: string, name = 'rules.yaml'): string {
+  const file = join(mkdtempSync(join(tmpdir(), 'weir-rules-')), name)
+  writeFileSync(file, upgradedRules(readFileSync(join(FOLDER, release, name), 'utf8')))
+  return file
 }
 
 /** Snapshots have frames of the first release, and peers send those of the last one. */

@@ -58,7 +58,7 @@ export const ZONED_DAY = '2025-11-20T00:30+01:00[Europe/Berlin]'
 
 /** Rules with every property of the format. Snapshots hold limits of more than a minute. */
 export const RULES = `version: 1
-defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, partition_weights: nodes, headers: both, loose_paths: true }
+defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, headers: both, loose_paths: true }
 tiers:
   suspended: { limits: [{ rate: 0/s }] }
   trial: { limits: [{ rate: 100/month }] }
@@ -82,12 +82,12 @@ rules:
     leases: false
   - name: shared
     limits: [{ rate: 1000/s }]
-    decided_by: local
+    overshoot: 25%
+    on_partition: fair
   - name: leased
     limits: [{ rate: 1000/s }]
     leases: true
     on_partition: share
-    partition_weights: demand
   - name: per-api-key
     match: { method: [GET, POST], path: /v1/**, host: "*.example", descriptor: { region: eu } }
     key: "{header.x-api-key}"
@@ -247,43 +247,6 @@ export const ZONED_USE = [
 export const FLEET_USE = [
   { rule: 'fair', key: 'alice', cost: 14 },
   { rule: 'per-node', key: 'alice', cost: 15 },
-] as const
-
-/** Rules with `decided_by: local` and `partition_weights`, whose limits are long enough for a snapshot. */
-export const LOCAL_RULES = `version: 1
-rules:
-  - { name: local-bucket, limits: [{ rate: 1000/d }], decided_by: local }
-  - { name: local-long, limits: [{ rate: 1000/30d }], decided_by: local }
-  - { name: local-changed, limits: [{ rate: 1000/30d }], decided_by: local }
-  - { name: weighted, limits: [{ rate: 1000/month }], on_partition: share, partition_weights: demand }
-overrides:
-  - { rule: local-long, key: vip, limits: [{ rate: 2000/30d }] }
-`
-/** Set at run time. */
-export const LOCAL_LIMITS = [
-  { rule: 'local-changed', limits: [{ rate: '3000/30d' }] },
-  { rule: 'weighted', key: 'vip', limits: [{ rate: '4000/month' }] },
-  { name: 'set-local', limits: [{ rate: '5000/30d' }], decided_by: 'local' },
-  {
-    name: 'set-weighted',
-    limits: [{ rate: '6000/month' }],
-    on_partition: 'share',
-    partition_weights: 'demand',
-  },
-] as const
-export const LOCAL_ROLLOUTS = [
-  { rule: 'set-weighted', limits: [{ rate: '7000/month' }], observe: '1h' },
-] as const
-/** Each of two nodes admits these checks. */
-export const LOCAL_USE = [
-  { rule: 'local-bucket', key: 'alice', cost: 21 },
-  { rule: 'local-long', key: 'alice', cost: 22 },
-  { rule: 'local-long', key: 'vip', cost: 23 },
-  { rule: 'local-changed', key: 'alice', cost: 24 },
-  { rule: 'weighted', key: 'alice', cost: 25 },
-  { rule: 'weighted', key: 'vip', cost: 26 },
-  { rule: 'set-local', key: 'alice', cost: 27 },
-  { rule: 'set-weighted', key: 'alice', cost: 28 },
 ] as const
 
 /** Three days before the others, a node stores usage. Its minutes are later added up to hours. */

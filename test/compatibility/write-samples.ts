@@ -42,10 +42,6 @@ import {
   HASHED_LIMIT,
   KEYS,
   LIMIT_BESIDE_TIER,
-  LOCAL_LIMITS,
-  LOCAL_ROLLOUTS,
-  LOCAL_RULES,
-  LOCAL_USE,
   PREFERENCE_COUNT,
   RING_SIZES,
   ROLLOUT,
@@ -61,8 +57,6 @@ import { recordStoreCalls } from './store-calls.ts'
 
 /** By then two nodes have joined, and have copied each other's events. */
 const COPIES_MS = 12_000
-/** By then each of two nodes knows what the other has admitted or set. */
-const GOSSIP_MS = 5_000
 /** By then regions have allotments, and the usage of a minute is stored, also on a busy machine. */
 const QUESTIONS_MS = 50_000
 
@@ -70,7 +64,7 @@ const QUESTIONS_MS = 50_000
  * Writes samples of everything that a release freezes:
  *
  *     npm run build && npx tsc -b test
- *     node dist/test/compatibility/write-samples.js 0.8.0
+ *     node dist/test/compatibility/write-samples.js 0.9.0
  *     npm run format
  *
  * Run it once for a release, on the commit of that release. The samples of a release never change
@@ -80,7 +74,7 @@ const QUESTIONS_MS = 50_000
  */
 const [release = ''] = process.argv.slice(2)
 if (!/^\d+\.\d+\.\d+$/.test(release)) {
-  throw new Error('name the release, as in: write-samples.js 0.8.0')
+  throw new Error('name the release, as in: write-samples.js 0.9.0')
 }
 const folder = join('test/compatibility/released', release)
 await mkdir(folder, { recursive: true })
@@ -113,7 +107,6 @@ async function writeAll(): Promise<void> {
   await writeQuotas()
   await writeFleetCounts()
   await writeStores()
-  await writeLocalMode()
   await writeFirstStart()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
@@ -366,37 +359,6 @@ async function writeStores(): Promise<void> {
   await writeJson('store-calls.json', await recordStoreCalls(node))
   await node.close()
   await write('store-snapshot.bin', await readFile(snapshotFile))
-}
-
-/** One of two nodes stores what both have admitted, and what operators have set, and writes a backup. */
-async function writeLocalMode(): Promise<void> {
-  await write('local-rules.yaml', LOCAL_RULES)
-  const files = { snapshotFile: join(scratch, 'local'), limitsFile: join(scratch, 'local.log') }
-  const offsetMs = SECOND_MS - Date.now()
-  const shared = {
-    rules: join(folder, 'local-rules.yaml'),
-    clock: { nowMs: () => Date.now() + offsetMs },
-  }
-  const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'] }
-  const node = await createNode({ ...shared, ...files, name: 'first', cluster })
-  const seeds = node.peerAddresses
-  const other = await createNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
-  await setTimeout(COPIES_MS)
-  for (const limit of LOCAL_LIMITS) await send(node, '/api/v1/rate-limits?author=ana', limit)
-  for (const rollout of LOCAL_ROLLOUTS) await send(node, '/api/v1/rollouts?author=ana', rollout)
-  await setTimeout(GOSSIP_MS)
-  for (const check of LOCAL_USE) {
-    for (const one of [node, other]) {
-      const decision = await one.check(check)
-      if (!('allowed' in decision && decision.allowed)) throw new Error(JSON.stringify(decision))
-    }
-  }
-  await setTimeout(GOSSIP_MS)
-  await write('local.backup', await backupOf(node))
-  await node.close()
-  await other.close()
-  await write('local-snapshot.bin', await readFile(files.snapshotFile))
-  await write('local-limits.log', await readFile(files.limitsFile))
 }
 
 /** Only the command writes this file. Its time is what counts, and Git does not keep that. */

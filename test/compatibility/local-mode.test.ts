@@ -1,0 +1,76 @@
+import { copyFileSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { SMALL_TABLES } from '../support/core/nodes.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
+import { restore } from './backup-requests.ts'
+import { createNode, type WeirNode } from './frozen.ts'
+import { rulesFileOf, samplesOf } from './samples.ts'
+import { CLUSTER_NAME, SECOND_MS } from './scenario.ts'
+
+// Release 0.8.0 is the last one with `decided_by: local` and `partition_weights`. Two of its nodes ran
+// `local-rules.yaml`. An operator changed a rule and a key, added the rules `set-local` and `set-weighted`
+// with these settings, and started a rollout. Then both nodes admitted checks, and one wrote the samples.
+
+const RELEASE = '0.8.0'
+const { pathOf } = samplesOf(RELEASE)
+
+/** Each key, its limit, and what each of the two nodes has admitted. */
+const KEYS = [
+  ['local-bucket', 'alice', 1_000, 21],
+  ['local-long', 'alice', 1_000, 22],
+  ['local-long', 'vip', 2_000, 23],
+  ['local-changed', 'alice', 3_000, 24],
+  ['weighted', 'alice', 1_000, 25],
+  ['weighted', 'vip', 4_000, 26],
+  ['set-local', 'alice', 5_000, 27],
+  ['set-weighted', 'alice', 6_000, 28],
+] as const
+
+async function start(folder: string): Promise<WeirNode> {
+  const node = await createNode({
+    ...SMALL_TABLES,
+    rules: rulesFileOf(RELEASE, 'local-rules.yaml'),
+    snapshotFile: join(folder, 'local-snapshot.bin'),
+    limitsFile: join(folder, 'local-limits.log'),
+    cluster: { name: CLUSTER_NAME, listen: [] },
+    clock: { nowMs: () => SECOND_MS + 300_000 },
+  })
+  onTestFinished(() => node.close())
+  return node
+}
+
+/** `returned`: the tokens that the bucket of alice has got back, by rule. */
+async function expectAllData(node: WeirNode, returned: Readonly<Record<string, number>>) {
+  for (const [rule, key, limit, each] of KEYS) {
+    const remaining = limit - 2 * each + (key === 'alice' ? (returned[rule] ?? 0) : 0)
+    expect(await node.check({ rule, key, cost: 0 }), key).toMatchObject({ rule, limit, remaining })
+    const inspection = node.inspect(rule, key)
+    const counts = 'limits' in inspection ? (inspection.limits[0]?.counts ?? []) : []
+    const counted = counts.reduce((sum, { tokens }) => sum + tokens, 0)
+    expect(counted, `${rule} ${key}`).toBe(2 * each)
+  }
+}
+
+describe(`what release ${RELEASE} wrote in local mode has all counts and limits:`, () => {
+  test('its data directory, with the rollout, also after a further restart', async () => {
+    const { folder } = folderOfTest()
+    for (const name of ['local-snapshot.bin', 'local-limits.log'])
+      copyFileSync(pathOf(name), join(folder, name))
+    const inFiveMinutes = { 'local-bucket': 3 }
+    const first = await start(folder)
+    await expectAllData(first, inFiveMinutes)
+    expect((await first.admin.inject('/api/v1/rollouts')).json().rollouts).toMatchObject([
+      { rule: 'set-weighted', limits: [{ rate: '7000/month' }], state: 'running', author: 'ana' },
+    ])
+    await first.close()
+    await expectAllData(await start(folder), inFiveMinutes)
+  })
+
+  test('its backup', async () => {
+    const node = await start(folderOfTest().folder)
+    await restore(node, readFileSync(pathOf('local.backup')))
+    // A backup has no levels. Under `fair`, a bucket then refills from the start of its slice.
+    await expectAllData(node, { 'local-bucket': 10, 'local-long': 33, 'local-changed': 48 })
+  })
+})
