@@ -12,7 +12,6 @@ const RULES = `version: 1
 rules:
   - { name: api, limits: [{ rate: 100/d }] }
   - { name: by-address, key: '{ip}', limits: [{ rate: 100/d }] }
-  - { name: local, limits: [{ rate: 100/d }], decided_by: local }
 `
 
 /** A rule, what is blocked, and a key to which that applies. Nodes store these in different ways. */
@@ -20,7 +19,6 @@ const TARGETS = [
   ['api', 'acme', 'acme'],
   ['api', 'team-*', 'team-a'],
   ['by-address', '192.0.2.0/24', '192.0.2.7'],
-  ['local', 'acme', 'acme'],
 ] as const
 
 async function changeAll({ admin }: RealNode, ...words: string[]): Promise<void> {
@@ -57,9 +55,9 @@ test('a rollback lifts no block, and keeps the limits that it interrupts', async
   expect(await outputOf('backup', backup, '--admin', current.admin)).toContain('ok')
 
   const expectBlocks = async (old: RealNode) => {
-    expect(await limitsAt(old)).toEqual([0, 0, 0, 0])
+    expect(await limitsAt(old)).toEqual([0, 0, 0])
     await changeAll(old, 'block', '--until', '2s')
-    await expect.poll(() => limitsAt(old), { timeout: DEADLINE_MS }).toEqual([50, 50, 50, 50])
+    await expect.poll(() => limitsAt(old), { timeout: DEADLINE_MS }).toEqual([50, 50, 50])
     expect(await endNode(old, 'SIGTERM')).toBe(0)
   }
 

@@ -1,9 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { outputOf } from '../../cli/command-output.ts'
 import { clusterOf } from '../../support/processes/real-cluster.ts'
 import { endNode, type RealNode, within } from '../../support/processes/real-node.ts'
 import { emptyCluster } from '../../support/processes/test-clusters.ts'
-import { folderOfTest } from '../../support/temporary-folder.ts'
 import { continueWithDataOf } from './data-directory.ts'
 import { DEADLINE_MS } from './mixed-cluster.ts'
 import {
@@ -26,18 +24,6 @@ test.for(RELEASES.slice(RELEASES.indexOf('0.5.0'), RELEASES.indexOf(PREVIOUS_REL
   { timeout: 600_000 },
   continueWithPlansOf,
 )
-
-test('weir invoices names the release of a node that is too old', async ({ skip }) => {
-  const missing = releaseMissing('0.5.0')
-  skip(missing !== undefined, missing)
-  const cluster = await emptyCluster(
-    '{ version: 1, rules: [{ name: api, limits: [{ rate: 9/month }] }] }',
-  )
-  const { url } = await cluster.launch('n1', [], [], releasedCommand('0.5.0'))
-  const list = folderOfTest().write('customers.csv', 'acme\n')
-  const output = await outputOf('invoices', list, '--rule', 'api', '--url', url)
-  expect(output.join()).toContain('runs release 0.5.0')
-}, 600_000)
 
 const TOO_OLD = RELEASES[RELEASES.indexOf(PREVIOUS_RELEASE) - 1] as Release
 

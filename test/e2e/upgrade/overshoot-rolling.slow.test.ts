@@ -23,7 +23,7 @@ rules:
   - { name: per-node, limits: [{ rate: ${BURST}/d }], overshoot: 1/node }
 `
 const PAUSE_MS = 200
-/** For each owner in each mixture of releases. In 0.7.0, the key selects the nodes that get the remainder of a total. */
+/** For each owner in each mixture of releases. */
 const FLOODS = 4
 /** While a cap moves, two nodes can show it within one flood. So many floods of the whole test are a defect. */
 const EXCESSES_MAX = 3

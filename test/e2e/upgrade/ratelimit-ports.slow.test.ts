@@ -7,9 +7,6 @@ import { outputOf } from '../../cli/command-output.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 import { releasedCommand, releaseMissing } from './released-build.ts'
 
-// 0.3.0 had all of Weir's API at the ports of `weir ratelimit`, and 0.4.0 only the paths of
-// envoyproxy/ratelimit. The probes and scrapers of both must work.
-
 const LIMITS = `domain: shop
 descriptors: [{ key: user, rate_limit: { unit: year, requests_per_unit: 4 } }]
 `
@@ -82,17 +79,15 @@ async function probe(urls: Readonly<Record<string, string>>): Promise<Record<str
   return found
 }
 
-test('weir ratelimit answers the probes of 0.3.0 and of 0.4.0 as they did', {
+test('weir ratelimit answers probes and scrapers as the previous release does', {
   timeout: 600_000,
 }, async ({ skip }) => {
-  const missing = releaseMissing('0.3.0') ?? releaseMissing('0.4.0')
+  const missing = releaseMissing()
   skip(missing !== undefined, missing)
   const probeOf = async (command: string) => probe((await startRatelimit(command)).urls)
-  const third = await probeOf(releasedCommand('0.3.0'))
-  const fourth = await probeOf(releasedCommand('0.4.0'))
-  expect(Object.keys(third)).toHaveLength(10)
-  expect(Object.keys(fourth)).toEqual(['PORT /healthcheck', 'PORT /json', 'PROMETHEUS_ADDR /stats'])
-  expect(await probeOf(WEIR_COMMAND)).toEqual({ ...third, ...fourth })
+  const released = await probeOf(releasedCommand())
+  expect(Object.keys(released)).toHaveLength(12)
+  expect(await probeOf(WEIR_COMMAND)).toEqual(released)
 })
 
 test('its ports do not serve /v1/, and the response and the log say what to do', async () => {

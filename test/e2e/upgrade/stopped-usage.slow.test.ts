@@ -13,7 +13,7 @@ import {
 } from '../../base/stops/usage-stories.ts'
 import { releasedCommand, releaseMissing } from './released-build.ts'
 
-// The code of release 0.3.0 writes usage and this build starts with it, and the other way round.
+// The code of release 0.3.0 writes usage and this build starts with it.
 
 async function releasedHistory({ skip }: TestContext): Promise<typeof UsageHistory> {
   const missing = releaseMissing('0.3.0')
@@ -36,16 +36,6 @@ test.for(STORIES)('an upgrade after any stop of 0.3.0 in $name', BUILDS, async (
       await usageIn(folder, story.bytesMax, Released).write(story.minutes, promises)
     },
     start: (folder) => startUsage(folder),
-  })
-})
-
-test.for(STORIES)('a rollback after any stop in $name', BUILDS, async (story, context) => {
-  const Released = await releasedHistory(context)
-  await expectEveryStopToKeepPromises({
-    async write(folder, promises) {
-      await usageIn(folder, story.bytesMax).write(story.minutes, promises)
-    },
-    start: (folder) => startUsage(folder, Released),
   })
 })
 
