@@ -28,8 +28,6 @@ export interface UnlocatedError extends Mistake {
   readonly at: 'key' | 'value'
   /** The message for a value that YAML reads as a number, such as 1.1 for `1.10`. */
   messageFor?(writtenText: string): string
-  /** See `PrintableError`. */
-  readonly isAdvice?: boolean
 }
 
 export function errorAt(
@@ -44,8 +42,6 @@ export function errorAt(
 /** An error and its place for messages: `rules.yaml:12:11`, `rules[0].limits[1]`, `--fanout:`. */
 export interface PrintableError extends Mistake {
   readonly place: string
-  /** Marks a new case of a warning that `weir rules check --strict` refuses. It passes this case. */
-  readonly isAdvice?: boolean
 }
 
 /** Maximum number of printed errors. The first ones usually explain the others. */

@@ -103,13 +103,10 @@ function validateDocument(
           ...findWarnings(definition, listener.nowMs),
         ]
       : []
-  const found = [...errors, ...warnings].map((one) => [locateError(document, one), one] as const)
-  found.sort(([a], [b]) => a.line - b.line || a.column - b.column)
-  const problems = found.map(([problem]) => problem)
+  const problems = [...errors, ...warnings].map((one) => locateError(document, one))
+  problems.sort((a, b) => a.line - b.line || a.column - b.column)
   if (definition === undefined) throw new RulesError(source, problems)
-  for (const [warning, { isAdvice }] of found) {
-    listener?.onWarning({ ...toPrintableError(source, warning), ...(isAdvice && { isAdvice }) })
-  }
+  for (const warning of problems) listener?.onWarning(toPrintableError(source, warning))
   const suggestions = listener?.onSuggestion ? findSuggestions(definition, shape, warnings) : []
   for (const suggestion of suggestions) {
     listener?.onSuggestion?.(toPrintableError(source, locateError(document, suggestion)))

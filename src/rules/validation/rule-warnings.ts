@@ -138,10 +138,7 @@ function warnAboutDrain(
   return []
 }
 
-/**
- * Judges each tier. An override is an exception, so a small burst of it gets no warning. If the overshoot
- * suits the largest burst, it may be meant for those keys, and the warnings are only advice.
- */
+/** Judges each tier. An override is an exception, so a small burst of it gets no warning. */
 function warnAboutOvershoot(
   path: Path,
   rule: RuleDefinition,
@@ -161,8 +158,6 @@ function warnAboutOvershoot(
   const written = `overshoot ${renderOvershoot(overshoot)}`
   const tokensOf = (burst: number) =>
     'tokens' in overshoot ? overshoot.tokens : (overshoot.percent * burst) / 100
-  const largest = largestBurst(sets)
-  const isAdvice = tokensOf(largest) >= 1 && tokensOf(largest) <= largest
   return usualBursts(rule, definition, sets)
     .flatMap(({ burst, ofTier }) => {
       const tokens = tokensOf(burst)
@@ -180,7 +175,6 @@ function warnAboutOvershoot(
       return warning('overshoot_unused', message)
     })
     .filter((one, index, all) => all.findIndex(({ message }) => message === one.message) === index)
-    .map((one) => ({ ...one, isAdvice }))
 }
 
 /** The smallest burst of the rule, or of each tier. If only overrides have limits, that of the largest. */

@@ -1,8 +1,6 @@
 import { statSync } from 'node:fs'
 import { type PrintableError, renderError } from '../../../base/documents/diagnostic.ts'
-import type { DiagnosticCode } from '../../../base/documents/diagnostic-code.ts'
 import type { YamlDocument } from '../../../base/documents/yaml-document.ts'
-import { countText } from '../../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import { alignColumns } from '../../../base/terminal/table.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
@@ -68,37 +66,8 @@ async function loadRulesIn(
 }
 
 /**
- * The warnings that `--strict` refuses. All others are advice. The list never grows, because a
- * pipeline that passes must also pass after an upgrade.
- */
-export const STRICT_WARNINGS: ReadonlySet<DiagnosticCode> = new Set([
-  'unquoted_text',
-  'never_matches',
-  'odd_character',
-  'path_not_normal',
-  'limit_redundant',
-  'drain_empties_long_limit',
-  'regions_not_leased',
-  'leases_not_granted',
-  'overshoot_unused',
-  'overshoot_above_burst',
-  'partition_policy_unused',
-  'delay_not_sent',
-  'limits_beside_tiers',
-  'billing_day_misread',
-  'billing_day_unused',
-  'tier_unused',
-  'override_expired',
-  'override_shadowed',
-  'file_skipped',
-  'variable_unknown',
-  'variable_empty',
-  'time_reversed',
-])
-
-/**
  * `weir rules check`: prints the rules as Weir reads them, warnings and suggestions. With `strict`,
- * rules with warnings are refused, unless those are advice.
+ * rules with warnings are refused.
  */
 export async function checkRules(
   { file, strict = false }: { readonly file: string; readonly strict?: boolean },
@@ -112,8 +81,7 @@ export async function checkRules(
     onSuggestion: (suggestion) => suggestions.push(suggestion),
   }
   const all = await loadInput(file, listener, (read) => loadRulesOrFail(file, listener, read))
-  const refused = warnings.filter(({ code, isAdvice }) => STRICT_WARNINGS.has(code) && !isAdvice)
-  const isRefused = strict && refused.length > 0
+  const isRefused = strict && warnings.length > 0
   for (const [index, { place, book }] of isRefused ? [] : all.entries()) {
     if (index > 0) terminal.print('')
     if (all.length > 1) terminal.print(terminal.bold(place))
@@ -121,11 +89,8 @@ export async function checkRules(
   }
   // They are last, so that a long list of overrides does not hide them.
   for (const message of [...warnings, ...suggestions]) terminal.printError(renderError(message))
-  const advice = warnings.length - refused.length
-  if (strict && advice > 0)
-    terminal.printError(`--strict accepts ${countText(advice, 'warning')} as advice`)
   if (isRefused) {
-    const message = `--strict refuses rules with warnings, and these have ${refused.length}`
+    const message = `--strict refuses rules with warnings, and these have ${warnings.length}`
     throw new CommandError(message, { exit: 'configuration' })
   }
   return 'ok'
