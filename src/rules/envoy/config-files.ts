@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
+import { decodeWithFaults } from '../../base/documents/text-encoding.ts'
 import { YAML_BYTES_MAX } from '../../base/documents/yaml-document.ts'
 
 /** Limits for a wrong folder, such as `/`, whose files are then no configuration. */
@@ -34,7 +35,7 @@ const COPY = /~$|^#|\.(?:bak|old|orig|save|sw[a-p]|te?mp|md|markdown|rst|adoc|ht
 /** Such as `b.yaml.txt` or `b.yaml.off`. An editor may have added the ending, or a person. */
 const AFTER_YAML = /(\.ya?ml).+$/i
 
-export interface SkippedFile {
+interface SkippedFile {
   readonly file: string
   readonly message: string
 }
@@ -65,7 +66,7 @@ export async function selectConfigFiles(
 async function hasDomain(file: string): Promise<boolean> {
   const stats = await stat(file).catch(() => undefined)
   if (stats?.isFile() !== true || stats.size > YAML_BYTES_MAX) return false
-  const text = await readFile(file, 'latin1').catch(() => '')
+  const text = await readFile(file).then(decodeWithFaults, () => '')
   return /^[\s{]*(["']?)domain\1\s*:/m.test(text)
 }
 
@@ -89,7 +90,7 @@ export async function findFolderMistake(
   return { code: 'file_unreadable', message }
 }
 
-export function isYaml(name: string): boolean {
+function isYaml(name: string): boolean {
   return /\.ya?ml$/i.test(name)
 }
 

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto'
 import {
   type Path,
   type Problem,
-  quote,
   toPrintableError,
   type UnlocatedError,
 } from '../../base/documents/diagnostic.ts'
@@ -11,16 +10,13 @@ import { locateError, type YamlDocument } from '../../base/documents/yaml-docume
 import { readYamlFile } from '../../base/documents/yaml-file.ts'
 import { RulesError } from '../loading/rules-error.ts'
 import type { WarningListener } from '../loading/warning-listener.ts'
-import { isMapping } from '../validation/limit-errors.ts'
 import type { RulesShape } from '../validation/schema.ts'
 import { buildRules } from './build-rules.ts'
 import { buildLevel } from './build-tree.ts'
 import { describeMisplaced, findConfigErrors, findConfigWarnings } from './config-errors.ts'
 import {
   findFolderMistake,
-  isYaml,
   listConfigFiles,
-  type SkippedFile,
   selectConfigFiles,
 } from './config-files.ts'
 import { type ConfigShape, type DescriptorShape, shapeValidator } from './config-schema.ts'
@@ -58,45 +54,10 @@ export async function loadConfig(
   for (const source of paths) {
     sources.push({ source, document: await readYamlFile(source, 'foreign') })
   }
-  const repeating = findRepeatingFiles(sources, options)
-  for (const { file, message } of [...skipped, ...repeating]) {
+  for (const { file, message } of skipped) {
     listener?.onWarning({ place: file, code: 'file_skipped', message })
   }
-  const used = sources.filter(({ source }) => !repeating.some(({ file }) => file === source))
-  return compileConfig(path, used, options, listener)
-}
-
-/**
- * The files without the ending of YAML that repeat the limits of another file. They are no errors,
- * because release 0.2.0 reads only YAML, and starts with such a folder.
- */
-function findRepeatingFiles(
-  sources: readonly ConfigSource[],
-  { mergesDomains }: ConfigOptions,
-): SkippedFile[] {
-  const others = sources.filter(({ source }) => !isYaml(source))
-  if (others.length === 0) return []
-  const owners = new Map<string, string>()
-  const repeating: SkippedFile[] = []
-  for (const { source, document } of [
-    ...sources.filter(({ source }) => isYaml(source)),
-    ...others,
-  ]) {
-    const value = document.errors.length > 0 ? undefined : readWrittenValues(document)
-    if (!isMapping(value) || typeof value.domain !== 'string') continue
-    const { domain, descriptors } = value
-    const listed = (Array.isArray(descriptors) ? descriptors : []) as DescriptorShape[]
-    const ids = mergesDomains
-      ? listed.filter(isMapping).map((one) => domain + descriptorId(one))
-      : [domain]
-    const owner = ids.map((id) => owners.get(id)).find((file) => file !== undefined)
-    if (owner === undefined || isYaml(source)) for (const id of ids) owners.set(id, source)
-    else {
-      const message = `is skipped, because it repeats limits of domain ${quote(domain)} in ${owner}: keep one of the files`
-      repeating.push({ file: source, message })
-    }
-  }
-  return repeating
+  return compileConfig(path, sources, options, listener)
 }
 
 /**

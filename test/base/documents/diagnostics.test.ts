@@ -102,8 +102,8 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   [
     'file_unreadable',
     messagesOf(() => loadRules(write('latin1.yaml', Buffer.from('# é\na: Zoë', 'latin1')))),
-    `${join(folder, 'latin1.yaml')}:1:1`,
-    'not in UTF-8: "# é": save the file as UTF-8',
+    `${join(folder, 'latin1.yaml')}:1:3`,
+    'has bytes that are not UTF-8: save the file as UTF-8',
   ],
   ['file_unreadable', options({ config: '/nowhere.yaml' }), '/nowhere.yaml', ': check the path'],
   ['file_too_large', rules('#'.repeat(YAML_BYTES_MAX + 1)), `${AT}:1:1`, ': shorten it'],

@@ -73,17 +73,21 @@ describe('the files of a configuration', () => {
   })
 
   it.each([false, true])(
-    'are those in YAML if another repeats their limits, with merged domains: %s',
+    'must not repeat limits in another format, with merged domains: %s',
     async (mergesDomains) => {
       write('limits.json', '{ "domain": "a", "descriptors": [{ "key": "k" }, { "key": "j" }] }')
-      const yaml = write('limits.yaml', domain('a'))
+      write('limits.yaml', domain('a'))
       expect(await messages(folder, mergesDomains)).toEqual([
-        expect.stringMatching(/^limits\.json.* "a" .*limits\.yaml.*\[file_skipped\]$/),
+        expect.stringMatching(/^limits\.yaml.* "a" is already in .*\[descriptor_repeated\]$/),
       ])
-      const load = (path: string) => loadConfig(path, { mergesDomains })
-      expect((await load(folder)).domains.version).toBe((await load(yaml)).domains.version)
+      await expect(loadConfig(folder, { mergesDomains })).rejects.toThrow('[descriptor_repeated]')
     },
   )
+
+  it.each(['utf8', 'utf16le'] as const)('can lack an ending, in %s with a mark', async (encoding) => {
+    write('limits', Buffer.from(`\ufeff${domain('a')}`, encoding))
+    expect(await domainsOf()).toEqual(['a'])
+  })
 
   it('can add descriptors in another format to a merged domain', async () => {
     write('limits.json', '{ "domain": "a", "descriptors": [{ "key": "j" }] }')
