@@ -18,6 +18,7 @@ export const DIAGNOSTICS = {
   duplicate_property: 'error',
   property_alone: 'error',
   wrong_type: 'error',
+  unquoted_text: 'error',
   unknown_word: 'error',
   malformed_value: 'error',
   out_of_range: 'error',
@@ -57,7 +58,6 @@ export const DIAGNOSTICS = {
   workers_without_peers: 'error',
   workers_without_room: 'error',
 
-  unquoted_text: 'warning',
   never_matches: 'warning',
   odd_character: 'warning',
   path_not_normal: 'warning',

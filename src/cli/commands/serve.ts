@@ -101,8 +101,7 @@ function createWarningLog(log: Logger): (warning: PrintableError) => void {
     const text = renderError(warning)
     if (logged.has(text)) return
     logged.add(text)
-    if (warning.code === 'unquoted_text') log.warn({ event: 'unquoted_text' }, text)
-    else if (warning.code === 'variable_empty') log.warn({ event: 'variable_empty' }, text)
+    if (warning.code === 'variable_empty') log.warn({ event: 'variable_empty' }, text)
     else log.warn({ event: 'variable_unknown' }, text)
   }
 }

@@ -1,6 +1,5 @@
 import {
   type PrintableError,
-  type Problem,
   quote,
   toPrintableError,
   type UnlocatedError,
@@ -21,14 +20,12 @@ export interface RawOption {
 export interface ConfigFile {
   readonly options: ReadonlyMap<string, RawOption>
   readonly problems: readonly PrintableError[]
-  readonly warnings: readonly PrintableError[]
 }
 
 export function readConfigFile(path: string): ConfigFile {
   const options = new Map<string, RawOption>()
   const document = readYamlFileSync(path)
   const problems = [...document.errors]
-  const warnings: Problem[] = []
   const addProblem = (error: UnlocatedError) => problems.push(locateError(document, error))
   for (const [key, value] of entriesOf(document.value)) {
     const name = OPTION_NAMES.find((known) => known === key)
@@ -46,9 +43,9 @@ export function readConfigFile(path: string): ConfigFile {
       continue
     }
     if (typeof value === 'number' && text !== writtenText && !isNumeric(name, text)) {
-      const message = `${name} ${writtenText} is read as "${text}": quote the value that you mean`
-      const warning = { path: [name], at: 'value', code: 'unquoted_text', message } as const
-      warnings.push(locateError(document, warning))
+      const message = `YAML reads ${name} ${writtenText} as "${text}": quote the value that you mean`
+      addProblem({ path: [name], at: 'value', code: 'unquoted_text', message })
+      continue
     }
     const { line, column } = document.locate([name], 'value')
     options.set(name, { text, place: `${path}:${line}:${column} ${name}` })
@@ -57,8 +54,7 @@ export function readConfigFile(path: string): ConfigFile {
     const message = 'must be a mapping of options, such as {"rules":"rules.yaml"}'
     addProblem({ path: [], at: 'value', code: 'wrong_type', message })
   }
-  const print = (list: readonly Problem[]) => list.map((one) => toPrintableError(path, one))
-  return { options, problems: print(problems), warnings: print(warnings) }
+  return { options, problems: problems.map((one) => toPrintableError(path, one)) }
 }
 
 function entriesOf(value: unknown): [string, unknown][] {
@@ -71,7 +67,7 @@ function isMapping(value: unknown): value is Record<string, unknown> {
 
 /**
  * The name of a node only appears in answers and logs, so it is the text as written. Other options
- * decide which nodes form a cluster and which files are used: they stay as release 0.1.0 read them.
+ * decide which nodes form a cluster and which files are used, so they must have quotes.
  */
 function isNumericName(value: unknown, writtenText: string): boolean {
   return typeof value === 'number' && /^\d[\w.-]*$/.test(writtenText)

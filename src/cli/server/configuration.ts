@@ -75,11 +75,7 @@ export function loadConfiguration(sources: OptionSources): Configuration {
   const unset = OPTION_NAMES.filter((name) => findOption(name) === undefined)
   return {
     options,
-    warnings: [
-      ...(file?.warnings ?? []),
-      ...unknownVariables(sources.variables),
-      ...emptyVariables(unset, sources.variables),
-    ],
+    warnings: [...unknownVariables(sources.variables), ...emptyVariables(unset, sources.variables)],
   }
 }
 

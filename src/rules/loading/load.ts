@@ -1,5 +1,9 @@
 import { existsSync } from 'node:fs'
-import { toPrintableError } from '../../base/documents/diagnostic.ts'
+import {
+  type Problem,
+  toPrintableError,
+  type UnlocatedError,
+} from '../../base/documents/diagnostic.ts'
 import { locateError, parseYaml, type YamlDocument } from '../../base/documents/yaml-document.ts'
 import { readYamlFile } from '../../base/documents/yaml-file.ts'
 import { createValueDocument } from '../../base/documents/yaml-value.ts'
@@ -90,28 +94,34 @@ function validateDocument(
     const code = 'limits_for_envoy'
     throw new RulesError(source, [{ path: [], ...place, code, message: LIMITS_FOR_ENVOY }])
   }
-  const { value, warnings: nameWarnings } = restoreTierNames(document)
+  const { value, errors: nameErrors } = restoreTierNames(document)
+  if (nameErrors.length > 0) throw new RulesError(source, locateAll(document, nameErrors))
   const { definition, errors } = validateRules(value, kind)
   const shape = value as RulesShape
   const warnings =
     definition && listener
       ? [
-          ...nameWarnings,
           ...findMatchWarnings(shape),
           ...findCharacterWarnings(shape),
           ...findPairWarnings(definition, shape),
           ...findWarnings(definition, listener.nowMs),
         ]
       : []
-  const problems = [...errors, ...warnings].map((one) => locateError(document, one))
-  problems.sort((a, b) => a.line - b.line || a.column - b.column)
-  if (definition === undefined) throw new RulesError(source, problems)
-  for (const warning of problems) listener?.onWarning(toPrintableError(source, warning))
+  if (definition === undefined) throw new RulesError(source, locateAll(document, errors))
+  for (const warning of locateAll(document, warnings)) {
+    listener?.onWarning(toPrintableError(source, warning))
+  }
   const suggestions = listener?.onSuggestion ? findSuggestions(definition, shape, warnings) : []
   for (const suggestion of suggestions) {
     listener?.onSuggestion?.(toPrintableError(source, locateError(document, suggestion)))
   }
   return { shape, definition }
+}
+
+/** In the order of the text. */
+function locateAll(document: YamlDocument, errors: readonly UnlocatedError[]): Problem[] {
+  const problems = errors.map((error) => locateError(document, error))
+  return problems.sort((a, b) => a.line - b.line || a.column - b.column)
 }
 
 const LIMITS_FOR_ENVOY =

@@ -12,31 +12,31 @@ const MAYBE_CHANGED = /^(?:-?[\d.I].*|null|true|false|NaN)$/
 interface NamedTiers {
   /** The rules with the names of their tiers as written. */
   readonly value: unknown
-  readonly warnings: readonly UnlocatedError[]
+  readonly errors: readonly UnlocatedError[]
 }
 
 /**
- * YAML reads the name `2026.10` as the number 2026.1. This restores it. Release 0.1.0 did not, so a
- * tier keeps the number as its name if a rule selects it that way, or if the text is no valid name.
+ * YAML reads the name `2026.10` as the number 2026.1. This restores it. The name is doubtful if a rule
+ * selects the number, or if the text cannot be its name. To guess could move the counts of a tier.
  */
 export function restoreTierNames({ value, textAt }: YamlDocument): NamedTiers {
-  if (!isMapping(value) || !isMapping(value.tiers)) return { value, warnings: [] }
+  if (!isMapping(value) || !isMapping(value.tiers)) return { value, errors: [] }
   const tiers = value.tiers
   const rules = Array.isArray(value.rules) ? value.rules.filter(isMapping) : []
   const selected = new Set(rules.flatMap((rule) => [rule.tier, rule.tier_default]))
-  const warnings: UnlocatedError[] = []
+  const errors: UnlocatedError[] = []
   const entries = Object.entries(tiers).map(([name, tier]) => {
     const path = ['tiers', name]
-    const writtenName = (MAYBE_CHANGED.test(name) && textAt(path, 'key')) || name
-    if (writtenName === name) return [name, tier]
-    if (!selected.has(name) && TIER_NAME.test(writtenName) && !Object.hasOwn(tiers, writtenName)) {
-      return [writtenName, tier]
+    const written = (MAYBE_CHANGED.test(name) && textAt(path, 'key')) || name
+    const isDoubtful =
+      selected.has(name) || !TIER_NAME.test(written) || Object.hasOwn(tiers, written)
+    if (written !== name && isDoubtful) {
+      const message = `YAML reads the tier ${written} as ${quote(name)}: quote the name that you mean`
+      errors.push({ path, at: 'key', code: 'unquoted_text', message })
     }
-    const message = `tier ${writtenName} is read as ${quote(name)}: quote the name that you mean`
-    warnings.push({ path, at: 'key', code: 'unquoted_text', message })
-    return [name, tier]
+    return [written, tier]
   })
-  return { value: { ...value, tiers: Object.fromEntries(entries) }, warnings }
+  return { value: { ...value, tiers: Object.fromEntries(entries) }, errors }
 }
 
 /** Whether some request can have this tier. */

@@ -194,18 +194,28 @@ it('may be true and false in the file, without quotes', () => {
 })
 
 it.each([
-  ['name: 007', 'name', '007', 0],
-  ['name: 1.10', 'name', '1.10', 0],
-  ['clusterName: 1.10', 'clusterName', '1.1', 1],
-  ['clusterName: "1.10"', 'clusterName', '1.10', 0],
-  ['clusterName: 2026', 'clusterName', '2026', 0],
-  ['dataDir: 0x10', 'dataDir', '16', 1],
-  ['keysMax: 1e6', 'keysMax', 1_000_000, 0],
-] as const)('reads an option that looks like a number: %s', (text, name, value, warnings) => {
+  ['name: 007', 'name', '007'],
+  ['name: 1.10', 'name', '1.10'],
+  ['clusterName: "1.10"', 'clusterName', '1.10'],
+  ['clusterName: 2026', 'clusterName', '2026'],
+  ['keysMax: 1e6', 'keysMax', 1_000_000],
+] as const)('reads an option that looks like a number: %s', (text, name, value) => {
   const flags = { rules: 'rules.yaml', config: file(`${text}\n`) }
   const configuration = loadConfiguration({ variables: {}, flags })
   expect(configuration.options[name]).toBe(value)
-  expect(configuration.warnings).toHaveLength(warnings)
+  expect(configuration.warnings).toEqual([])
+})
+
+it.each([
+  ['clusterName', '1.10', '1.1'],
+  ['dataDir', '0x10', '16'],
+  ['zone', '01', '1'],
+  ['name', '+1', '1'],
+])('refuses %s: %s, which YAML reads as another text', (name, written, read) => {
+  const flags = { rules: 'rules.yaml', config: file(`${name}: ${written}\n`) }
+  expect(() => loadConfiguration({ variables: {}, flags })).toThrow(
+    `YAML reads ${name} ${written} as "${read}": quote the value that you mean [unquoted_text]`,
+  )
 })
 
 it('accepts copies as a word or a number', () => {
