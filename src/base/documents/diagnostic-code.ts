@@ -41,6 +41,8 @@ export const DIAGNOSTICS = {
   per_region_misplaced: 'error',
   template_malformed: 'error',
   key_without_variable: 'error',
+  never_matches: 'error',
+  path_not_normal: 'error',
 
   rate_malformed: 'error',
   rate_too_large: 'error',
@@ -58,9 +60,8 @@ export const DIAGNOSTICS = {
   workers_without_peers: 'error',
   workers_without_room: 'error',
 
-  never_matches: 'warning',
+  match_doubtful: 'warning',
   odd_character: 'warning',
-  path_not_normal: 'warning',
   limit_redundant: 'warning',
   drain_empties_long_limit: 'warning',
   regions_not_leased: 'warning',
@@ -75,6 +76,7 @@ export const DIAGNOSTICS = {
   tier_unused: 'warning',
   override_expired: 'warning',
   override_shadowed: 'warning',
+  descriptor_shadowed: 'warning',
   file_skipped: 'warning',
   variable_unknown: 'warning',
   variable_empty: 'warning',

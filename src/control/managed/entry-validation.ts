@@ -8,6 +8,7 @@ import {
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import type { LimitSet } from '../../rules/definition.ts'
+import { findMatchErrors } from '../../rules/validation/match-problems.ts'
 import { validateRules } from '../../rules/validation/validate.ts'
 import { applyChanges, shapeOf, withoutOverrides } from './effective-rules.ts'
 import { findLaterShapeError, interrupting, withoutLater } from './later-limits.ts'
@@ -62,6 +63,7 @@ export function validateEntries(
       ...findShapeErrors(value, kind),
       ...findHashErrors(value, limits),
       ...findLengthErrors(value),
+      ...findMatchErrors([], value),
     ]
     if (errors.length === 0 && kind === 'rule limits') {
       values[index] = withDefinition(value as RuleLimitsEntry, limits)

@@ -95,7 +95,7 @@ function warnLevel(path: Path, descriptors: unknown): UnlocatedError[] {
       const first = others.find((other) => other.matches(value))
       if (first !== undefined) {
         const message = `${quote(value)} never matches, because ${quote(first.text)} above it comes first: move it up`
-        warnings.push(errorAt('never_matches', [...place, 'value'], 'value', message))
+        warnings.push(errorAt('descriptor_shadowed', [...place, 'value'], 'value', message))
       }
       others.push(new TextPattern(value))
       return warnings

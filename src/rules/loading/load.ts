@@ -10,7 +10,7 @@ import { createValueDocument } from '../../base/documents/yaml-value.ts'
 import { RuleBook } from '../book/rule-book.ts'
 import type { RulesDefinition } from '../definition.ts'
 import { findCharacterWarnings } from '../validation/character-warnings.ts'
-import { findMatchWarnings } from '../validation/match-warnings.ts'
+import { findMatchErrors, findMatchWarnings } from '../validation/match-problems.ts'
 import { findPairWarnings } from '../validation/pair-errors.ts'
 import { findSuggestions } from '../validation/rule-suggestions.ts'
 import { findWarnings } from '../validation/rule-warnings.ts'
@@ -97,17 +97,20 @@ function validateDocument(
   const { value, errors: nameErrors } = restoreTierNames(document)
   if (nameErrors.length > 0) throw new RulesError(source, locateAll(document, nameErrors))
   const { definition, errors } = validateRules(value, kind)
-  const shape = value as RulesShape
-  const warnings =
-    definition && listener
-      ? [
-          ...findMatchWarnings(shape),
-          ...findCharacterWarnings(shape),
-          ...findPairWarnings(definition, shape),
-          ...findWarnings(definition, listener.nowMs),
-        ]
-      : []
   if (definition === undefined) throw new RulesError(source, locateAll(document, errors))
+  const shape = value as RulesShape
+  const inRules = (find: typeof findMatchErrors) =>
+    shape.rules.flatMap((rule, index) => find(['rules', `${index}`], rule))
+  const matchErrors = inRules(findMatchErrors)
+  if (matchErrors.length > 0) throw new RulesError(source, locateAll(document, matchErrors))
+  const warnings = listener
+    ? [
+        ...inRules(findMatchWarnings),
+        ...findCharacterWarnings(shape),
+        ...findPairWarnings(definition, shape),
+        ...findWarnings(definition, listener.nowMs),
+      ]
+    : []
   for (const warning of locateAll(document, warnings)) {
     listener?.onWarning(toPrintableError(source, warning))
   }

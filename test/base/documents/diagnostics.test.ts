@@ -337,6 +337,18 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${AT}:6:20`,
     ': write "/users/*"',
   ],
+  [
+    'match_doubtful',
+    rule(`${ONE}\n    key: "{ip}"\n    match: { method: PSOT }`),
+    `${AT}:6:22`,
+    ': write POST',
+  ],
+  [
+    'descriptor_shadowed',
+    envoyConfig('domain: a\ndescriptors: [{ key: k, value: a* }, { key: k, value: ab* }]'),
+    `${join(folder, 'envoy.yaml')}:2:55`,
+    ': move it up',
+  ],
   ['odd_character', override('rule: a, key: “x”, limits: unlimited'), `${AT}:5:29`, ': write "x"'],
   [
     'limit_redundant',

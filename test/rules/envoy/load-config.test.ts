@@ -84,10 +84,13 @@ describe('the files of a configuration', () => {
     },
   )
 
-  it.each(['utf8', 'utf16le'] as const)('can lack an ending, in %s with a mark', async (encoding) => {
-    write('limits', Buffer.from(`\ufeff${domain('a')}`, encoding))
-    expect(await domainsOf()).toEqual(['a'])
-  })
+  it.each(['utf8', 'utf16le'] as const)(
+    'can lack an ending, in %s with a mark',
+    async (encoding) => {
+      write('limits', Buffer.from(`\ufeff${domain('a')}`, encoding))
+      expect(await domainsOf()).toEqual(['a'])
+    },
+  )
 
   it('can add descriptors in another format to a merged domain', async () => {
     write('limits.json', '{ "domain": "a", "descriptors": [{ "key": "j" }] }')
@@ -216,8 +219,8 @@ describe('a warning about a configuration', () => {
     const descriptors = values.map((value) => `{ key: path, value: ${value}, ${LIMIT} }`)
     write('a.yaml', `domain: a\ndescriptors:\n  - ${descriptors.join('\n  - ')}\n`)
     expect(await messages()).toEqual([
-      'a.yaml:4:25 warning: "/api/admin/*" never matches, because "/api/*" above it comes first: move it up [never_matches]',
-      'a.yaml:6:25 warning: "/v1/a/*/items" never matches, because "/v1/*/items" above it comes first: move it up [never_matches]',
+      'a.yaml:4:25 warning: "/api/admin/*" never matches, because "/api/*" above it comes first: move it up [descriptor_shadowed]',
+      'a.yaml:6:25 warning: "/v1/a/*/items" never matches, because "/v1/*/items" above it comes first: move it up [descriptor_shadowed]',
     ])
   })
 })
