@@ -97,7 +97,7 @@ const SETTINGS: readonly (readonly [string, Ports, Ports])[] = [
     { ...PEERS, 4002: SCRAPED },
     { ...SEPARATE, 4002: 'metrics: closed' },
   ],
-  [`livenessProbe: { httpGet: { port: 4002 } }, ${MONITOR}`, { ...PEERS, 4002: SCRAPED }, SEPARATE],
+  [`livenessProbe: { httpGet: { port: 4002 } }, ${MONITOR}`, { ...PEERS, 8080: SCRAPED }, SEPARATE],
   [
     `networkPolicy: { namespaces: [] }, ${MONITOR}`,
     SIDECAR,

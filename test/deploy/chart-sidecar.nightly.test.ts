@@ -130,7 +130,6 @@ test.for([
   [`${NO_PORTS}, tls: { secretName: a }`, 8080, 'HTTPS', '[10.0.0.7]:8080'],
   [`${NO_PORTS}, monitoring: { serviceMonitor: true }`, 8080, 'HTTP', '[10.0.0.7]:8080'],
   [`${NO_PORTS}, env: { WEIR_RLS_METRICS: ":4002" }`, 4002, 'HTTP', ':4002'],
-  [`${NO_PORTS}, livenessProbe: { httpGet: { port: 4002 } }`, 4002, 'HTTP', ':4002'],
 ] as const)('with %s, probes start no process, and ask port %i by %s', (row) => {
   const [values, port, scheme, listener] = row
   const { container, options } = sidecarOf(values)

@@ -28,15 +28,6 @@
 {{- $ofPod := printf "[$(POD_IP)]:%s" (include "weir.port" .) }}
 {{- if and (eq .Values.mode "sidecar") (not .Values.tls.requireClientCertificate) }}
 {{- $_ := set $options "WEIR_RLS_METRICS" $ofPod }}
-{{- /* A probe in the values may ask the first free port from 4002 instead. */}}
-{{- $used := append (.Values.sidecar.applicationPorts | default list) .Values.sidecar.port | toStrings }}
-{{- $port := 4002 }}
-{{- range $used }}{{ if has (toString $port) $used }}{{ $port = add1 $port }}{{ end }}{{ end }}
-{{- range pick .Values "startupProbe" "livenessProbe" "readinessProbe" }}
-{{- if eq (toString ((.httpGet).port | default (.tcpSocket).port)) (toString $port) }}
-{{- $_ := set $options "WEIR_RLS_METRICS" (printf ":%d" $port) }}
-{{- end }}
-{{- end }}
 {{- end }}
 {{- with include "weir.waitSeconds" . }}
 {{- $_ := set $options "WEIR_START_WAIT_MS" (mul . 1000 | toString) }}
