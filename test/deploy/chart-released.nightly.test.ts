@@ -1,32 +1,25 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, expect, test } from 'vitest'
-import { commitMissing, commitOf } from '../e2e/upgrade/released-build.ts'
+import { commitMissing, commitOf, PREVIOUS_RELEASE } from '../e2e/upgrade/released-build.ts'
 import { repository } from '../support/repository-copy.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { renderApplication } from './application-chart.ts'
 import { HELM_MS_MAX, missingHelm, RenderedChart } from './chart.ts'
 
-// The chart of 0.7.0 and this one get the same values. The changelog names each difference.
+// The chart of the previous release and this one get the same values. The changelog names each difference.
 
 const { folder } = temporaryFolder()
 const RELEASED = join(folder, 'deploy/chart')
 
 let missing: string | undefined
 beforeAll(() => {
-  missing = missingHelm() ?? commitMissing('0.7.0')
+  missing = missingHelm() ?? commitMissing(PREVIOUS_RELEASE)
   if (missing !== undefined) return
   const archive = join(folder, 'deploy.tar')
-  const words = ['archive', '--output', archive, commitOf('0.7.0'), 'deploy']
+  const words = ['archive', '--output', archive, commitOf(PREVIOUS_RELEASE), 'deploy']
   execFileSync('git', words, { cwd: repository })
   execFileSync('tar', ['-xf', archive], { cwd: folder })
-  // A comment in the sample rules names the recommended overshoot.
-  const rules = join(RELEASED, 'files/rules.yaml')
-  writeFileSync(
-    rules,
-    readFileSync(rules, 'utf8').replace('# overshoot: 1/node', '# overshoot: 25%'),
-  )
 }, HELM_MS_MAX)
 beforeEach(({ skip }) => {
   if (missing !== undefined) skip(missing)
@@ -49,16 +42,8 @@ test.for(SETTINGS)('separate nodes with %j render as before', (values) => {
   }
 })
 
-/** A liveness probe that runs a command has a new one. */
-const FORMER_COMMAND = /(?<="livenessProbe":\{"exec":\{"command":\["weir",)"doctor","--ready"/
-
-test.for(SETTINGS.filter((values) => !('monitoring' in values)))(
-  'a sidecar with %j and the former port of its probes renders as before',
-  (values) => {
-    const own = { sidecar: { applicationPorts: [3000] }, env: { WEIR_RLS_METRICS: ':4002' } }
-    const text = JSON.stringify({ ...values, ...own }).slice(1, -1)
-    const { manifests } = renderApplication(text, undefined, RELEASED)
-    const before = JSON.stringify(manifests).replace(FORMER_COMMAND, '"cluster","status"')
-    expect(renderApplication(text).manifests).toEqual(JSON.parse(before))
-  },
-)
+test.for(SETTINGS)('a sidecar with %j renders as before', (values) => {
+  const text = JSON.stringify({ ...values, sidecar: { applicationPorts: [3000] } }).slice(1, -1)
+  const before = renderApplication(text, undefined, RELEASED)
+  expect(renderApplication(text).manifests).toEqual(before.manifests)
+})

@@ -46,7 +46,7 @@ function suggestShortLimit(
   })
 }
 
-/** Programs for release 0.3.0 expect that a refund returns the tokens of all limits. */
+/** Users may expect that a refund returns the tokens of all limits. */
 function suggestTwoRules(
   rule: RuleDefinition,
   index: number,

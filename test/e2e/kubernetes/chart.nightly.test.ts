@@ -14,12 +14,10 @@ import {
 } from 'vitest'
 import { parse } from 'yaml'
 import { manifestsIn } from '../../deploy/chart.ts'
-import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { mainCases, runsAllCases } from '../../support/main-cases.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { Authority } from '../../support/network/certificates.ts'
 import { repository } from '../../support/repository-copy.ts'
-import { releasedFile, releaseMissing } from '../upgrade/released-build.ts'
 import { checkOf, type Reply, send, underLoad } from './client.ts'
 import { Cluster } from './cluster.ts'
 import { startWithWeir } from './images.ts'
@@ -475,28 +473,6 @@ describe.concurrent('the manual', LONG, () => {
 })
 
 describeBeforeRelease('installations', { ...LONG, concurrent: true }, () => {
-  test('Helm 4 takes over the manifest of 0.2.0 as the manual says', async (context) => {
-    context.skip(releaseMissing('0.2.0') !== undefined, releaseMissing('0.2.0'))
-    const { expect } = context
-    const release = await Release.prepare(cluster, context)
-    const manifest = releasedFile('0.2.0', 'deploy/kubernetes/weir.yaml')
-    await release.apply(manifest.replace('replicas: 3', 'replicas: 1'))
-    await release.rolledOut()
-    const nodeId = async () => {
-      const { stdout } = await release.weir('weir-0', 'cluster', 'status', '--json')
-      return /12D3\w+/.exec(stdout)?.[0]
-    }
-    const before = await nodeId()
-    const [, flags = ''] =
-      /`(--take-ownership [^`]*)`/.exec(readRepositoryFile('CHANGELOG.md')) ?? []
-    await release.upgrade(`${RULES}replicas: 1`, ...flags.split(' '))
-    expect(await nodeId()).toBe(before ?? 'an id')
-    // kubectl has written this field, too.
-    await release.upgrade('replicas: 2', '--reset-then-reuse-values')
-    expect(await release.readyPods()).toBe(2)
-    expect(await release.kubectl('get', 'configmap/weir-rules', '--output=yaml')).toContain('slow')
-  })
-
   test('autoscaling by `helm template` stops no pod', async (context) => {
     const { expect } = context
     const release = await Release.prepare(cluster, context)
