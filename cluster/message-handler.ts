@@ -9,7 +9,6 @@ import type {
   GossipMessage,
   Heartbeat,
   HeartbeatMessage,
-  LocalSyncMessage,
   MemberRecord,
   MembershipSyncMessage,
   Message,
@@ -97,9 +96,6 @@ export class MessageHandler {
         break
       case 'weights':
         parts.weightTables.onTables(message.tables)
-        break
-      case 'local-sync':
-        this.#onLocalSync(from, message, nowMs)
         break
       case 'allotment-request':
         this.#mergeCounts(message.counts, from, from, nowMs)
@@ -231,7 +227,6 @@ export class MessageHandler {
     const mayExceedLimits = peerMetadata.hasOtherRules(from)
     const result = antiEntropy.onRepair(from, repair, nowMs, mayExceedLimits)
     if (result.dropped !== undefined) this.#parts.handOverReceiver.onCountsDropped(from)
-    this.#parts.localModeSync.onCountsMerged(from, result, nowMs)
     if (!antiEntropy.isSynced(from)) return
     this.#parts.ownershipTransfer.onRepaired(from)
     this.#parts.requestRouter.releaseHeld(nowMs)
@@ -254,12 +249,6 @@ export class MessageHandler {
     this.#membership.ring.setCapacity(from, description.capacity ?? 1, nowMs)
     zones.set(from, description.zone)
     if (peerMetadata.placesKeysDifferently(from)) this.#expel(from, nowMs)
-  }
-
-  #onLocalSync(from: NodeId, sync: LocalSyncMessage, nowMs: number): void {
-    this.#membership.recordContact(from, nowMs)
-    const result = this.#mergeCounts(sync.counts, from, from, nowMs)
-    this.#parts.localModeSync.onSync(from, sync, result, nowMs)
   }
 
   /**

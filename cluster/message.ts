@@ -16,7 +16,7 @@ import type { AllotmentMessage } from './regions/allotment-messages.ts'
  *
  * - A broadcast may arrive late, twice, out of order or not at all.
  * - Messages on one link arrive in the order in which they were sent. When the link closes, the last
- *   ones may be lost. Ownership transfers, hand-overs, key fetches and local mode rely on this order:
+ *   ones may be lost. Ownership transfers, hand-overs and key fetches rely on this order:
  *   their last message means "you now have everything that I sent before".
  *
  * Counts are absolute and writes have a stamp, so merging them late or twice does no harm.
@@ -33,7 +33,6 @@ export type Message =
   | OwnershipTransferMessage
   | SettingsMessage
   | WeightsMessage
-  | LocalSyncMessage
   | EntryMessage
   | QueryMessage
   | AllotmentMessage
@@ -368,35 +367,4 @@ export interface SettingsMessage extends NodeDescription {
 export interface WeightsMessage {
   readonly type: 'weights'
   readonly tables: readonly WeightTable[]
-}
-
-/**
- * How a member takes part in local mode (`local-mode/local-mode-sync.ts`).
- *
- * - `bounded`: it admits at most its quota before the receiver has the counts, and relies on the
- *   same from the receiver.
- * - `ready`: it becomes bounded as soon as all other members are ready.
- * - `isolated`: it does not reach all members.
- */
-export const SYNC_STATES = ['isolated', 'ready', 'bounded'] as const
-export type SyncState = (typeof SYNC_STATES)[number]
-
-/**
- * The sender's own counts for local mode rules, and an acknowledgement of the receiver's. Sent on
- * streams only, in order.
- */
-export interface LocalSyncMessage {
-  readonly type: 'local-sync'
-  /**
-   * With this frame, the receiver has been sent everything up to this number. The next message has
-   * the next number.
-   */
-  readonly sequence: number
-  /**
-   * The sender has all counts up to this number of the receiver's own sync messages; 0 if it cannot
-   * tell.
-   */
-  readonly acknowledgedSequence: number
-  readonly syncState: SyncState
-  readonly counts: Counts
 }

@@ -6,7 +6,6 @@ import { Gossiper } from './gossip/gossiper.ts'
 import { Heartbeats } from './gossip/heartbeats.ts'
 import { HandOver } from './hand-over/hand-over.ts'
 import { HandOverReceiver } from './hand-over/hand-over-receiver.ts'
-import { LocalModeSync } from './local-mode/local-mode-sync.ts'
 import { ClockOffsets } from './membership/clock-offsets.ts'
 import { createMembership } from './membership/create-membership.ts'
 import { EvidenceSources } from './membership/evidence/evidence-sources.ts'
@@ -85,7 +84,6 @@ export function peerObserversOf(parts: ReplicaParts): readonly PeerObserver[] {
     parts.entries,
     parts.handOverReceiver,
     parts.antiEntropy,
-    parts.localModeSync,
     parts.ownershipTransfer,
     parts.requestRouter,
   ]
@@ -176,7 +174,6 @@ function createReplicationParts(members: MemberParts, options: ReplicaOptions, n
     handOverReceiver: new HandOverReceiver(moving),
     awaitedKeys: new AwaitedKeys(pushing),
     pusher: new Pusher(pushing, [handOver, drainCopies, new DisplacedKeys(pushing)]),
-    localModeSync: new LocalModeSync(moving, nowMs),
     entries: new EntryReplication(members, options.entriesWaitMs),
   }
 }

@@ -34,7 +34,6 @@ export class Replica {
   readonly peerMetadata: ReplicaParts['peerMetadata']
   readonly weightTables: ReplicaParts['weightTables']
   readonly replicaSets: ReplicaParts['replicaSets']
-  readonly localModeSync: ReplicaParts['localModeSync']
   readonly entries: ReplicaParts['entries']
   readonly handOver: ReplicaParts['handOver']
   readonly keyQueues: ReplicaParts['keyQueues']
@@ -63,7 +62,6 @@ export class Replica {
     this.peerMetadata = parts.peerMetadata
     this.weightTables = parts.weightTables
     this.replicaSets = parts.replicaSets
-    this.localModeSync = parts.localModeSync
     this.entries = parts.entries
     this.handOver = parts.handOver
     this.keyQueues = parts.keyQueues
@@ -199,7 +197,6 @@ export class Replica {
     parts.pusher.tick(nowMs)
     parts.handOver.requestConfirmations(nowMs)
     parts.gossiper.tick(nowMs)
-    parts.localModeSync.tick(nowMs)
     parts.entries.tick(nowMs)
     const ticks = parts.tickSchedule.endTick(nowMs)
     const reachesAll = membership.unreachable(nowMs).size === 0
@@ -242,7 +239,6 @@ export class Replica {
     // Finds counts that gossip lost and did not repeat, while this node drains.
     if (!membership.mode.isPartial)
       for (const peer of membership.linkedPeers()) antiEntropy.startSync(peer, nowMs)
-    this.localModeSync.flush(nowMs)
     membership.setOwnState('left', nowMs)
     const finalDeltaFor = this.handOver.takeFinalDelta(nowMs)
     ownershipTransfer.send(membership.linkedPeers(), nowMs, { finalDeltaFor })

@@ -16,10 +16,6 @@ export interface ReplicatedState {
   /** A number that changes whenever this node writes a count of its own. */
   readonly ownWrites: number
   readonly deltas: DeltaState
-  /**
-   * The part of the state that every node decides locally and sends to the others in sync messages.
-   */
-  readonly localMode: LocalModeState
   /** The rows that a scan of all tables reads. */
   readonly rowCount: number
   /** Counts of these keys in the current and the previous slice. */
@@ -155,33 +151,6 @@ export interface DeltaState {
     nowMs: number,
     keysMax: number,
   ): ReadonlyMap<Recipient, readonly Counts[]>
-}
-
-/**
- * The state of local mode rules, which all nodes change at the same time. See
- * `local-mode/local-mode-sync.ts`.
- */
-export interface LocalModeState {
-  /** Whether there are any local mode rules. */
-  readonly hasRules: boolean
-  /**
-   * Keys whose own counts have changed since they were last taken, and whether one of them needs an
-   * early flush.
-   */
-  readonly dirtyKeys: number
-  readonly flushRequested: boolean
-  /**
-   * Takes this node's own counts of at most `keysMax` dirty keys. They belong to sync message
-   * `sequence` from now on.
-   */
-  takeSyncCounts(sequence: number, nowMs: number, keysMax: number): Counts[]
-  /** All members have the counts up to this sync message. */
-  acknowledge(sequence: number): void
-  /**
-   * Whether the unacknowledged admissions of every key are within the quota of one of this many
-   * members.
-   */
-  isWithinQuota(members: number): boolean
 }
 
 /**

@@ -69,8 +69,6 @@ export interface MergeResult {
   readonly expired: number
   /** Counts too far in the future, because the author's clock is wrong. Rejected. */
   readonly future: number
-  /** When the last slice ends. */
-  readonly futureMs?: number
   /** Entries of unknown rules or other slicings, or for which there was no memory. Ignored. */
   readonly foreign: number
   /** The `foreign` entries for which there was no memory. Absent if there were none. */

@@ -10,8 +10,6 @@ export interface Meter {
   readonly drainPerMs: number
   /** The burst, in units. */
   readonly capacityUnits: number
-  /** Maximum level at the horizon, in units, if it may have been above the burst. */
-  readonly horizonUnits?: number
   /**
    * Before this time other limits may have applied. Admissions then only fill the bucket, and
    * nothing but a counted debt raises the level above the burst.
@@ -57,8 +55,8 @@ export function fold(
   const { slicing } = counters
   const newest = newestSlice(counters, rings, sliceAt(slicing, nowMs))
   const oldest = oldestLive(slicing, newest)
-  const fullLevel = meter.horizonUnits ?? meter.capacityUnits
   const debtSinceMs = meter.sinceMs ?? Number.NEGATIVE_INFINITY
+  const fullLevel = meter.capacityUnits
   let level = fullLevel
   let cursorMs = Math.min(oldest * slicing.sliceMs, nowMs)
   for (let slice = oldest; slice <= newest; slice++) {

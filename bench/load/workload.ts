@@ -9,8 +9,6 @@ export interface Limit {
   readonly burst: number
   /** A quota in addition to the rate. */
   readonly perMonth?: number
-  /** Whether every node decides by itself, and none waits for another. */
-  readonly isLocal?: boolean
   /** Absent: busy keys get automatic leases. */
   readonly leases?: boolean
   /** As in a rules file, such as `25%`. Absent: the rule is exact. */
@@ -25,13 +23,12 @@ export interface Limit {
 export const NEVER_REFUSED: Limit = { perSecond: 1_000, burst: 1_000 }
 
 export function rulesYaml(limit: Limit): string {
-  const { perSecond, burst, perMonth, isLocal = false, leases, overshoot, onPartition } = limit
+  const { perSecond, burst, perMonth, leases, overshoot, onPartition } = limit
   const rate = Number.isInteger(perSecond) ? `${perSecond}/s` : `${Math.round(60 * perSecond)}/m`
   const quota = perMonth === undefined ? '' : `, { rate: ${perMonth}/month }`
   return `version: 1
 rules:
   - name: ${RULE}
-    decided_by: ${isLocal ? 'local' : 'owner'}
     limits: [{ rate: ${rate}, burst: ${burst} }${quota}]
 ${optionalField('leases', leases)}${optionalField('overshoot', overshoot)}${optionalField('on_partition', onPartition)}`
 }

@@ -2,7 +2,7 @@ import { labelledScatter } from '../../sim/charts/labelled-scatter.ts'
 import { renderChart } from '../../sim/report/write-report.ts'
 import { median } from '../results/interleave.ts'
 import { type CompetitorResult, speedRatio } from './table.ts'
-import { weir, weirLocal } from './weir.ts'
+import { weir } from './weir.ts'
 
 /** Speed of single checks against accuracy: right is fast, and a height of 1 is exact. */
 export function renderComparisonChart(findings: readonly CompetitorResult[]): Promise<string> {
@@ -14,7 +14,7 @@ export function renderComparisonChart(findings: readonly CompetitorResult[]): Pr
           name: speed.title,
           x: speedRatio(speed, base),
           y: median(accuracy.three.map((share) => share.all)),
-          highlight: peer === weir || peer === weirLocal,
+          highlight: peer === weir,
         })),
   )
   const spec = labelledScatter({

@@ -2,7 +2,7 @@ import type { Competitor } from './competitor.ts'
 import { haproxy } from './haproxy.ts'
 import { nginx } from './nginx.ts'
 import { nodeApps } from './node-app.ts'
-import { weir, weirLocal } from './weir.ts'
+import { weir } from './weir.ts'
 
 /** In the order of the table; what the others are compared with comes first. */
-export const COMPETITORS: readonly Competitor[] = [weir, weirLocal, ...nodeApps, nginx, haproxy]
+export const COMPETITORS: readonly Competitor[] = [weir, ...nodeApps, nginx, haproxy]

@@ -14,17 +14,6 @@ export const weir: Competitor = {
   },
 }
 
-/** The same, where no check goes from one node to another. All keys are alike. */
-export const weirLocal: Competitor = {
-  ...weir,
-  name: 'weir-local',
-  title: 'Weir, local mode',
-  async start(stand, { limit, places }) {
-    const nodes = await startCluster(stand, places, { limit: { ...limit, isLocal: true } })
-    return { instances: instancesOf(nodes) }
-  },
-}
-
 function instancesOf(nodes: readonly ServedNode[]): Instance[] {
   return nodes.map(({ url, pid }) => ({ to: url, pid }))
 }

@@ -45,8 +45,6 @@ export interface ModeSettings {
   /** Default: `auto`. */
   readonly copies?: CopiesWanted | undefined
   readonly hasRegions?: boolean
-  /** Whether a rule is in local mode at present. */
-  readonly hasLocalMode?: () => boolean
 }
 
 /**
@@ -75,8 +73,8 @@ export class ClusterMode {
   #nodes = 0
   #smallNodesMax: number = SMALL_CLUSTER_MEMBERS_MAX
   #isPartial = false
-  /** When the ring was last too large for all copies, and the size that it exceeded. */
-  #exceeded = { size: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** When the ring was last too large for all copies. */
+  #tooLargeMs = Number.NEGATIVE_INFINITY
   #replicationChangedMs = Number.NEGATIVE_INFINITY
   /** See `onPartialPeer`. */
   #peerPartialMs = Number.NEGATIVE_INFINITY
@@ -133,7 +131,7 @@ export class ClusterMode {
     if (this.isLarge && ownState === 'joining') this.onPartialPeer(nowMs)
     const sizes = this.#replicationSizes
     const isTooLarge = ringSize > sizes.partialAbove
-    if (isTooLarge) this.#exceeded = { size: sizes.partialAbove, atMs: nowMs }
+    if (isTooLarge) this.#tooLargeMs = nowMs
     const isPartial = isTooLarge || (this.#isPartial && this.#staysPartial(ringSize, sizes, nowMs))
     if (isPartial !== this.#isPartial) this.#replicationChangedMs = nowMs
     this.#isPartial = isPartial
@@ -148,16 +146,14 @@ export class ClusterMode {
     // The other nodes are behind a split or still hand over, so those in the ring have enough to do.
     const hasManyNodes = this.#nodes > Math.max(SMALL_CLUSTER_MEMBERS_MAX, sizes.partialAbove)
     if (hasManyNodes && !this.#prefersAllCopies) return true
-    // The next step of a deployment may exceed the size again. That is no reason to wait if the
-    // threshold has changed since, for example because a rule now uses local mode.
-    const { size, atMs } = this.#exceeded
-    const wasTooLarge = size === sizes.partialAbove && nowMs - atMs < FULL_REPLICATION_AFTER_MS
+    // The next step of a deployment may exceed the size again.
+    const wasTooLarge = nowMs - this.#tooLargeMs < FULL_REPLICATION_AFTER_MS
     return wasTooLarge && ringSize > sizes.fullAt
   }
 
-  /** With regions or local mode, other nodes than the replicas decide a key, and need its counts. */
+  /** With regions, other nodes than the replicas decide a key, and need its counts. */
   get #prefersAllCopies(): boolean {
-    return this.#settings.hasRegions === true || this.#settings.hasLocalMode?.() === true
+    return this.#settings.hasRegions === true
   }
 
   get #replicationSizes(): ReplicationSizes {

@@ -6,7 +6,7 @@ import { Membership } from './membership.ts'
 
 export function createMembership(
   self: MemberRecord,
-  { state, hasStrictRule }: ReplicaDependencies,
+  { hasStrictRule }: ReplicaDependencies,
   options: ReplicaOptions,
   nowMs: number,
 ): Membership {
@@ -14,7 +14,7 @@ export function createMembership(
   const hasRegions = description?.region !== undefined
   return new Membership(self, gossipIntervalMs, nowMs, {
     forgetAfterMs,
-    mode: new ClusterMode({ copies, hasRegions, hasLocalMode: () => state.localMode.hasRules }),
+    mode: new ClusterMode({ copies, hasRegions }),
     evidenceRules: new EvidenceRules(options, hasStrictRule),
   })
 }

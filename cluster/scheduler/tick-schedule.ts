@@ -198,14 +198,13 @@ export class TickSchedule {
 
   /** Whether a component has work in progress, and so needs every tick. */
   get #hasWork(): boolean {
-    const { membership, state, gossipSchedule, ownershipTransfer } = this.#dependencies
+    const { membership, gossipSchedule, ownershipTransfer } = this.#dependencies
     const { handOverReceiver, keyQueues, entries } = this.#dependencies
     const isJoining = membership.self.state === 'joining'
     return (
       (membership.self.state !== 'active' && !membership.mode.isLarge) ||
       handOverReceiver.isActive ||
       keyQueues.routedCount > 0 ||
-      state.localMode.hasRules ||
       gossipSchedule.isRoundInProgress ||
       (ownershipTransfer.isPending && !isJoining) ||
       entries.isActive

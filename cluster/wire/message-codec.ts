@@ -7,8 +7,6 @@ import {
   type MemberRecord,
   type Message,
   type RefusedKey,
-  SYNC_STATES,
-  type SyncState,
 } from '../message.ts'
 import { decodeAbsence, encodeAbsence } from './absence-codec.ts'
 import { decodeAllotmentMessage, encodeAllotmentMessage } from './allotment-codec.ts'
@@ -61,6 +59,9 @@ import {
   encodeWeightTable,
 } from './weight-codec.ts'
 
+/** Stands for a kind that no longer exists, so that the later kinds keep their numbers. */
+const RESERVED = undefined
+
 /**
  * Encodes messages as positional MessagePack arrays, `[version, kind, ...fields]`, without maps,
  * records or extensions. Everything from a peer is validated here: size, types, ranges, the number
@@ -80,7 +81,7 @@ const MESSAGE_KINDS = [
   'ownership-transfer',
   'settings',
   'weights',
-  'local-sync',
+  RESERVED,
   'heartbeat',
   'entry-writes',
   'entry-ack',
@@ -95,6 +96,8 @@ const MESSAGE_KINDS = [
   'allotment-transfer',
   'overshoot-sync',
 ] as const
+
+type MessageKind = NonNullable<(typeof MESSAGE_KINDS)[number]>
 
 const packr = new Packr({ useRecords: false })
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'number' })
@@ -151,24 +154,23 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
 const KEY_FETCH_HEAD = 0x97
 
 /** The kind of a frame by its first bytes. It is only a hint, because the frame may be malformed. */
-export function peekKind(
-  bytes: Uint8Array,
-): (typeof MESSAGE_KINDS)[number] | 'key-fetch' | undefined {
+export function peekKind(bytes: Uint8Array): MessageKind | 'key-fetch' | undefined {
   // An array with more than 15 items has two further bytes for its length.
   const kind = MESSAGE_KINDS[bytes[bytes[0] === 0xdc ? 4 : 2] as number]
   return kind === 'repair' && bytes[0] === KEY_FETCH_HEAD ? 'key-fetch' : kind
 }
 
 /**
- * A peer with a later version may send further kinds of messages. They are ignored, but do not
+ * A peer of another release may send other kinds of messages. They are ignored, but do not
  * count as invalid data.
  */
 function isUnknownKind([, kind]: readonly unknown[]): boolean {
-  return Number.isSafeInteger(kind) && (kind as number) >= MESSAGE_KINDS.length
+  const isNumber = Number.isSafeInteger(kind) && (kind as number) >= 0
+  return isNumber && MESSAGE_KINDS[kind as number] === undefined
 }
 
 function encodeFields(message: Message, sender: NodeId | undefined, version: number): unknown[] {
-  const kind = (MESSAGE_KINDS as readonly string[]).indexOf(message.type)
+  const kind = (MESSAGE_KINDS as readonly unknown[]).indexOf(message.type)
   switch (message.type) {
     case 'gossip': {
       const { incarnation, sequence, sentMs, view, members, counts, weightReport } = message
@@ -222,17 +224,6 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       return [version, kind, ...encodeDescription(message)]
     case 'weights':
       return [version, kind, message.tables.map(encodeWeightTable)]
-    case 'local-sync': {
-      const { sequence, acknowledgedSequence, syncState, counts } = message
-      return [
-        version,
-        kind,
-        sequence,
-        acknowledgedSequence,
-        SYNC_STATES.indexOf(syncState),
-        encodeCounts(counts, sender),
-      ]
-    }
     case 'heartbeat': {
       const { incarnation, sentMs, view, needsSignOfLife, gossipSequence, weightReport } = message
       const head = [version, kind, incarnation, sentMs, view, needsSignOfLife, gossipSequence]
@@ -284,12 +275,12 @@ function decodeRefusedKey(item: FrameReader): RefusedKey {
 }
 
 function readMessage(frame: FrameReader, sender: NodeId | undefined): Message {
-  const kind = MESSAGE_KINDS[frame.uint(MESSAGE_KINDS.length - 1)] as (typeof MESSAGE_KINDS)[number]
+  const kind = MESSAGE_KINDS[frame.uint(MESSAGE_KINDS.length - 1)] as MessageKind
   return decodeFields(kind, frame, (item) => decodeCounts(item, sender))
 }
 
 function decodeFields(
-  type: (typeof MESSAGE_KINDS)[number],
+  type: MessageKind,
   frame: FrameReader,
   decodeSenderCounts: (item: FrameReader) => Counts,
 ): Message {
@@ -342,14 +333,6 @@ function decodeFields(
       return { type, ...decodeDescription(frame) }
     case 'weights':
       return { type, tables: frame.list(WEIGHT_TABLES_MAX, decodeWeightTable) }
-    case 'local-sync':
-      return {
-        type,
-        sequence: frame.uint(),
-        acknowledgedSequence: frame.uint(),
-        syncState: SYNC_STATES[frame.uint(SYNC_STATES.length - 1)] as SyncState,
-        counts: frame.nested(decodeSenderCounts),
-      }
     case 'heartbeat':
       return {
         type,

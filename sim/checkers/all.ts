@@ -2,8 +2,6 @@ import { entryConvergence, entryHistory } from './cluster/entries.ts'
 import { failureDetection } from './cluster/failure-detection.ts'
 import { hopLimit } from './cluster/hop-limit.ts'
 import { incarnationOrder } from './cluster/incarnation-order.ts'
-import { localModeChanges } from './cluster/local-mode-changes.ts'
-import { localModeSync } from './cluster/local-mode-sync.ts'
 import { malformedFrames } from './cluster/malformed-frames.ts'
 import { partitionWeightSum } from './cluster/partition-weights.ts'
 import { resourceLimits } from './cluster/resource-limits.ts'
@@ -86,7 +84,6 @@ export const ORACLES: readonly Oracle[] = [
   plausibleCounts,
   singleAnswer,
   leaseLimits,
-  localModeSync,
   entryConvergence,
   entryHistory,
   canarySelection,
@@ -110,13 +107,7 @@ export const ORACLES: readonly Oracle[] = [
 
 /** The oracles of the invariants that allow for the overshoot of faults. */
 export function boundedOracles(boundOf: BoundOf): readonly Oracle[] {
-  return [
-    boundedOvershoot(boundOf),
-    localModeChanges(boundOf),
-    loweredLimits(boundOf),
-    slotRate(boundOf),
-    debtsStay(boundOf),
-  ]
+  return [boundedOvershoot(boundOf), loweredLimits(boundOf), slotRate(boundOf), debtsStay(boundOf)]
 }
 
 /**

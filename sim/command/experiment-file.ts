@@ -38,14 +38,30 @@ export function readExperiment(file: string): Experiment {
   )
 }
 
-/** In release 0.2.0, `mixesVersions` let some nodes run release 0.1.0. */
+/** Renames faults, and drops the settings that only former releases have. */
 function inCurrentForm(saved: unknown): unknown {
   if (!isObject(saved) || !Array.isArray(saved.faults)) return saved
   const { mixesVersions: _, ...experiment } = saved
   const faults = saved.faults.map((fault: unknown) =>
     isObject(fault) ? { ...fault, type: RENAMED_FAULT_TYPES.get(fault.type) ?? fault.type } : fault,
   )
-  return { ...experiment, faults }
+  const { rules, ruleChanges } = saved
+  return {
+    ...experiment,
+    faults,
+    ...(Array.isArray(rules) && { rules: rules.map(currentRule) }),
+    ...(Array.isArray(ruleChanges) && {
+      ruleChanges: ruleChanges.map((change: unknown) =>
+        isObject(change) ? { ...change, rule: currentRule(change.rule) } : change,
+      ),
+    }),
+  }
+}
+
+function currentRule(saved: unknown): unknown {
+  if (!isObject(saved)) return saved
+  const { local: _local, ...rule } = saved
+  return rule
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

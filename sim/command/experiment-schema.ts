@@ -123,7 +123,6 @@ const rule = mapping('a rule with name and limits', {
   partitionWeights: Optional(words('nodes', 'demand')),
   leases: Optional(flag),
   regions: Optional(words('lease', 'each')),
-  local: Optional(flag),
   overshoot: Optional(overshoot),
   hasNoHeaders: Optional(flag),
   tierLimits: Optional(list('a list of lists of limits', limits)),

@@ -28,7 +28,6 @@ export const FEATURES = [
   'priority',
   'leases',
   'overshoot',
-  'local mode',
   'regions',
   'per region',
   'quotas',
@@ -112,7 +111,6 @@ export class FeatureMeetings {
       return
     }
     if (action === 'penalise' && answer.remaining === 0) add('debt')
-    if (answer.decidedBy === 'local' && this.#rules.get(request.rule)?.local) add('local mode')
     if (answer.decidedBy === 'region' && this.#rules.get(request.rule)?.regions === 'lease')
       add('regions')
     const isFair = this.#rules.get(request.rule)?.onPartition === 'fair'

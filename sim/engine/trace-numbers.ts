@@ -16,7 +16,6 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   'ownership-transfer': 6,
   settings: 7,
   weights: 8,
-  'local-sync': 9,
   heartbeat: 10,
   'entry-writes': 11,
   'entry-ack': 12,

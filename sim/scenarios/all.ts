@@ -8,7 +8,6 @@ import { INDIVIDUAL_LIMIT_SCENARIOS } from './individual-limits.ts'
 import { JOIN_AND_LEAVE_SCENARIOS } from './joins-and-leaves.ts'
 import { LARGE_CLUSTER_SCENARIOS } from './large-clusters.ts'
 import { LEASE_SCENARIOS } from './leases.ts'
-import { LOCAL_MODE_SCENARIOS } from './local-mode.ts'
 import { MODIFIER_SCENARIOS } from './modifiers.ts'
 import { OWNER_FAILURE_SCENARIOS } from './owner-failure.ts'
 import { QUOTA_SCENARIOS } from './quotas.ts'
@@ -31,7 +30,6 @@ export const SCENARIOS: readonly Scenario[] = [
   ...GOSSIP_FAULT_SCENARIOS,
   ...ALGORITHM_SCENARIOS,
   ...LEASE_SCENARIOS,
-  ...LOCAL_MODE_SCENARIOS,
   ...REGION_SCENARIOS,
   ...QUOTA_SCENARIOS,
   ...INDIVIDUAL_LIMIT_SCENARIOS,

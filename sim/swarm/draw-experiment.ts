@@ -14,7 +14,6 @@ import { drawHonestExperiment, drawsHonestCustomers, withFairPolicy } from './dr
 import { drawFaults } from './draw-faults.ts'
 import {
   withDrainsAndDebts,
-  withLocalMode,
   withPercentChanges,
   withResets,
   withRollouts,
@@ -114,12 +113,7 @@ function drawUnhurried(seed: number, options: DrawOptions): Experiment {
     withDemandWeights(drawn, randomStream(seed, 'draw weights')),
     randomStream(seed, 'draw leases'),
   )
-  const rules = isRecorded
-    ? owned
-    : withFairPolicy(
-        withOvershoot(withLocalMode(owned, mixedStream(seed, 'draw local mode')), seed, nodes),
-        seed,
-      )
+  const rules = isRecorded ? owned : withFairPolicy(withOvershoot(owned, seed, nodes), seed)
   const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
   const context = { seed, nodes, rules, safetyMs }

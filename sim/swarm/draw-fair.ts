@@ -29,7 +29,7 @@ const FAULTS_MS_MAX = 24_000
 /** A quarter of all seeds have the policy in each rule that permits it. */
 export function withFairPolicy(rules: readonly Rule[], seed: number): readonly Rule[] {
   if (!chanceOneIn(4, mixedStream(seed, 'draw fair'))) return rules
-  return rules.map((rule) => (rule.local || rule.regions ? rule : { ...rule, onPartition: 'fair' }))
+  return rules.map((rule) => (rule.regions ? rule : { ...rule, onPartition: 'fair' }))
 }
 
 export function drawsHonestCustomers(seed: number): boolean {

@@ -1,7 +1,6 @@
 import type { Random } from '../../cluster/random.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
-import { hasSlots } from '../checkers/model/meter.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import { mixedStream } from '../engine/seeded-values.ts'
 import type { AdaptiveService } from '../engine/workload/adaptive-service.ts'
@@ -25,7 +24,7 @@ const KEYS_MAX = 3
 export function withWaiting(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw waiting')
   const workload = experiment.workload.flatMap((flow) => {
-    if (ruleOf(experiment, flow).local || !chanceOneIn(3, random)) return [flow]
+    if (!chanceOneIn(3, random)) return [flow]
     const maxWaitMs = pick(WAITS_MS, random)
     return chanceOneIn(2, random) ? [{ ...flow, maxWaitMs }] : halves(flow, { maxWaitMs })
   })
@@ -88,10 +87,10 @@ export function withServices(experiment: Experiment): Experiment {
   return { ...experiment, services }
 }
 
-/** A quarter of all rules, and half in local mode, get other limits at different times on each node. */
+/** A quarter of all rules get other limits at different times on each node. */
 export function withRuleChanges(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw rule changes')
-  const rules = publicRules(experiment).filter(({ local }) => chanceOneIn(local ? 2 : 4, random))
+  const rules = publicRules(experiment).filter(() => chanceOneIn(4, random))
   if (rules.length === 0) return experiment
   const ruleChanges = rules.flatMap((rule) =>
     drawChanges(experiment, random, () => {
@@ -122,10 +121,10 @@ export function withResets(experiment: Experiment): Experiment {
 export function withDrainsAndDebts(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw drains and debts')
   const workload = experiment.workload.map((flow) => {
-    const { limits, local, leases, regions, overshoot } = ruleOf(experiment, flow)
+    const { limits, leases, regions, overshoot } = ruleOf(experiment, flow)
     const { burst } = limits[0] as LimitPolicy
     const added: Correction[] = []
-    if (!local && !overshoot && leases === false && regions !== 'lease' && chanceOneIn(3, random)) {
+    if (!overshoot && leases === false && regions !== 'lease' && chanceOneIn(3, random)) {
       added.push({ type: 'drain', oneIn: pick([1, 20, 500], random) })
     }
     if (chanceOneIn(6, random)) {
@@ -142,9 +141,9 @@ export function withDrainsAndDebts(experiment: Experiment): Experiment {
 /** A sixth of all rules try other limits on some keys. */
 export function withRollouts(experiment: Experiment): Experiment {
   const random = mixedStream(experiment.seed, 'draw rollouts')
-  const tried = publicRules(experiment).filter(({ limits, local }) => {
+  const tried = publicRules(experiment).filter(({ limits }) => {
     const hasCalendar = limits.some(({ algorithm }) => algorithm?.type === 'calendar-window')
-    return !hasCalendar && !local && chanceOneIn(6, random)
+    return !hasCalendar && chanceOneIn(6, random)
   })
   if (tried.length === 0) return experiment
   const rollouts = tried.map((rule) => ({
@@ -159,14 +158,6 @@ export function withRollouts(experiment: Experiment): Experiment {
     return tried.includes(rule) ? { ...rule, acceptsLimits: true } : rule
   })
   return { ...experiment, rules, rollouts: inOrder(rollouts) }
-}
-
-/** A third of the rules with only token buckets are decided by every node. */
-export function withLocalMode(rules: readonly Rule[], random: Random): Rule[] {
-  return rules.map((rule) => {
-    const isPossible = rule.limits.every((limit) => hasSlots([limit]))
-    return isPossible && chanceOneIn(3, random) ? { ...rule, leases: false, local: true } : rule
-  })
 }
 
 function drawLimitsOf(
@@ -214,8 +205,8 @@ function halves(flow: Flow, option: Pick<Flow, 'maxWaitMs' | 'priority'>): Flow[
   ]
 }
 
-function mayAdapt({ local, overshoot }: Rule): boolean {
-  return !local && !overshoot
+function mayAdapt({ overshoot }: Rule): boolean {
+  return !overshoot
 }
 
 function publicRules({ rules }: Experiment): Rule[] {

@@ -5,7 +5,7 @@ import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { EntryChange } from '../engine/workload/entry-changes.ts'
 import type { LimitChange } from '../engine/workload/individual-limits.ts'
 import { keyNames } from '../engine/workload/workload.ts'
-import { drawBucket, drawLimit } from './draw-rules.ts'
+import { drawLimit } from './draw-rules.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
 const CHANGES_PER_KEY_MAX = 4
@@ -16,8 +16,7 @@ const FACTORS: readonly number[] = [0.1, 0.5, 2, 10]
 
 /**
  * Half of all flows have keys with limits of their own, which change during the run: more or fewer
- * tokens, other periods and algorithms, none at all, and those of the rule again. In local
- * mode all keys have the same limits.
+ * tokens, other periods and algorithms, none at all, and those of the rule again.
  */
 export function drawLimitChanges(
   { rules, workload, safetyMs }: Experiment,
@@ -26,7 +25,6 @@ export function drawLimitChanges(
   const changes = workload.flatMap((flow) => {
     if (chanceOneIn(2, random)) return []
     const rule = rules.find(({ name }) => name === flow.rule) as Rule
-    if (rule.local) return []
     return keyNames(flow.keys, KEYS_MAX).flatMap((key) =>
       Array.from({ length: randomInt(1, CHANGES_PER_KEY_MAX, random) }, (_, turn) => ({
         atMs: turn === 0 && chanceOneIn(2, random) ? 0 : random.nextInt(safetyMs),
@@ -62,18 +60,16 @@ function drawLimits(rule: Rule, costMax: number, random: Random): LimitChange['l
   return drawOtherLimits(rule, costMax, random, kind)
 }
 
-/** A multiple of the rule's limits, or others. Local mode has only token buckets. */
+/** A multiple of the rule's limits, or others. */
 export function drawOtherLimits(
-  { limits, local }: Rule,
+  { limits }: Rule,
   costMax: number,
   random: Random,
   kind = pick(['factor', 'other'] as const, random),
 ): readonly LimitPolicy[] {
   const factor = pick(FACTORS, random)
   const drawn = kind === 'factor' ? limits.map((limit) => scaled(limit, factor)) : []
-  const others = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () =>
-    local ? drawBucket(random) : drawOther(random),
-  )
+  const others = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () => drawOther(random))
   return (kind === 'factor' ? drawn : others).map((limit) => withBurst(limit, costMax))
 }
 

@@ -15,7 +15,7 @@ export function withOvershoot(
 ): readonly Rule[] {
   const random = mixedStream(seed, 'draw overshoot')
   if (random.nextInt(100) >= PERCENT_OF_SEEDS) return rules
-  return rules.map(({ local: _, ...rule }) => ({
+  return rules.map((rule) => ({
     ...rule,
     limits: rule.limits.map((limit) => (needsOwner(limit) ? asBucket(limit) : limit)),
     overshoot: drawOvershoot(nodes, random),

@@ -68,7 +68,7 @@ export function drawAlgorithm(burst: number, periodMs: number, random: Random): 
   }
 }
 
-export function drawBucket(random: Random): LimitPolicy {
+function drawBucket(random: Random): LimitPolicy {
   const rate = pick(RATES, random)
   const fitting = BURSTS.filter((burst) => (burst * rate.periodMs) / rate.count <= FILL_MS_MAX)
   return { rate, burst: pick(fitting, random) }

@@ -8,7 +8,6 @@ import { withFairPolicy } from './draw-fair.ts'
 import { drawSingleFault } from './draw-faults.ts'
 import {
   withDrainsAndDebts,
-  withLocalMode,
   withPercentChanges,
   withResets,
   withRuleChanges,
@@ -99,13 +98,12 @@ function quietKeysBeside(flood: Flow): Flow {
 
 function drawRule(isPlain: boolean, random: Random): Rule {
   const burst = randomInt(BURST_MIN, BURST_MAX, random)
-  const rule: Rule = {
+  return {
     name: 'rule-1',
     limits: [drawAlgorithm(burst, pick(PERIODS_MS, random), random)],
     onPartition: pick(UNIFORM_POLICIES, random),
     leases: !isPlain && chanceOneIn(4, random),
   }
-  return isPlain ? rule : (withLocalMode([rule], random)[0] as Rule)
 }
 
 /** `flooded` has so much demand that its fault has the full allowance. */

@@ -6,17 +6,10 @@ import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import {
   ALLOTMENT_LIFE_MS,
-  localQuota,
   ruleOvershoot,
   splitOvershoot,
 } from '../checkers/model/documented-bounds.ts'
-import {
-  hasSlots,
-  isDraining,
-  isSliding,
-  opensOnFirstHit,
-  ratePerMs,
-} from '../checkers/model/meter.ts'
+import { isDraining, isSliding, opensOnFirstHit, ratePerMs } from '../checkers/model/meter.ts'
 import type { BoundOf } from '../checkers/oracle.ts'
 import {
   clockSpreadMs,
@@ -72,9 +65,6 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  * And a second decider adds R·T for as long as it decides, like a side of a split under `open`.
  *
  * A decider may reserve slots for the time W that checks wait, so B stands for B + R·W.
- *
- * In local mode, (N - 1)·q + 2·e·R covers every fault of the network and every pause. Only members that
- * start or stop add their cost.
  *
  * With allotments, every fault affects every key, and adds what docs/internals/proofs.md says.
  *
@@ -149,17 +139,13 @@ function allowancesOf(
 ): Allowance[] {
   const demand = new DemandBound(experiment, rule.name, key)
   const allLimits = limitsOfKey(experiment, rule, key)
-  const isLocal = isLocalMode(rule, allLimits, experiment.nodes)
   const policies = allLimits.map(
     (limits) => limits[Math.min(limit, limits.length - 1)] as LimitPolicy,
   )
   const highest = (tokensOf: (cost: FaultCost) => number, of = experiment) =>
     Math.max(...policies.map((policy) => tokensOf(new FaultCost(of, rule, policy, demand))))
   const ofFaults = windows
-    .filter((window) => {
-      if (isLocal) return changesMembers(window.fault)
-      return rule.regions !== undefined || rule.local || affectsKey(window, order, windows)
-    })
+    .filter((window) => rule.regions !== undefined || affectsKey(window, order, windows))
     .map((window) => ({
       tokens: highest((cost) => cost.tokensMax(window, windows)),
       fromMs: window.fromMs,
@@ -167,13 +153,12 @@ function allowancesOf(
     }))
   const ofLateAnswers = {
     ...ALWAYS,
-    tokens: isLocal ? 0 : highest((cost) => cost.lateAnswerTokens),
+    tokens: highest((cost) => cost.lateAnswerTokens),
   }
   const ofDeciders = [...ofFaults, ofLateAnswers].filter(({ tokens }) => tokens > 0)
   const from = (timesMs: readonly number[], tokens: number): Allowance[] =>
     timesMs.length === 0 ? [] : [{ ...ALWAYS, fromMs: Math.min(...timesMs), tokens }]
-  const clockTokens = (cost: FaultCost) =>
-    cost.clockWindowTokens + cost.clockAllotmentTokens + (rule.local ? cost.localModeTokens : 0)
+  const clockTokens = (cost: FaultCost) => cost.clockWindowTokens + cost.clockAllotmentTokens
   const tokensBeforeSteps = highest(clockTokens, { ...experiment, faults: [] })
   // A clock that was stepped stays wrong.
   const stepsMs = experiment.faults.flatMap(({ type, atMs }) => (type === 'clock-step' ? atMs : []))
@@ -225,12 +210,6 @@ function aftermathMs(experiment: Experiment, { name, regions }: Rule): number {
   const hasAllotments = regions !== undefined || hasQuotas(experiment, name)
   const grantedMs = waitMsMaxOf(experiment, name) + (hasAllotments ? ALLOTMENT_LIFE_MS : 0)
   return RECOVERY_GRACE_MS + propagationMsMax(experiment) + grantedMs
-}
-
-/** Whether every node decides the key, under all limits that it has. */
-function isLocalMode({ local }: Rule, all: readonly (readonly LimitPolicy[])[], nodes: number) {
-  const hasQuota = (policy: LimitPolicy) => hasSlots([policy]) && policy.burst >= nodes
-  return local === true && all.flat().every(hasQuota)
 }
 
 function changesMembers({ type }: Fault): boolean {
@@ -323,13 +302,6 @@ class FaultCost {
     else if (opensOnFirstHit(policy) || (isSliding(policy) && clockSpread > 0))
       this.#clockSkewTokens = burst
     else this.#clockSkewTokens = 0
-  }
-
-  /** (N - 1)·q + 2·e·R. */
-  get localModeTokens(): number {
-    const { nodes } = this.#experiment
-    const quotas = (nodes - 1) * localQuota(this.#policy.burst, nodes)
-    return quotas + 2 * this.#perMs * clockSpreadMs(this.#experiment)
   }
 
   /** What drains before leased tokens are spent, and what holders admit while a recall is on its way. */

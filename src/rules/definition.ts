@@ -79,8 +79,6 @@ export interface RuleDefinition {
   readonly regions?: 'lease' | 'each'
   /** The limits per region, if `limits` has others. They apply to all keys that are counted. */
   readonly regionLimits?: LimitSet
-  /** Whether every node decides checks itself. Absent: no, the owner decides. */
-  readonly local?: boolean
   /** How a check can contain the limits of its key. Absent: it cannot. */
   readonly limitsFromRequest?: {
     /** The algorithm of limits that do not set one. */

@@ -117,7 +117,6 @@ function describeRule(rule: RuleDefinition): Description {
     leases: `${rule.leases ?? 'automatic'}`,
     regions: rule.regions === 'each' ? 'each by itself' : (rule.regions ?? 'owner'),
     'limits per region': rule.regionLimits && renderLimits(rule.regionLimits),
-    'decided by': rule.local ? 'local' : 'owner',
     'drain on deny': `${rule.drainOnDeny}`,
     block: rule.blockMs === undefined ? undefined : renderDuration(rule.blockMs),
     adapt: rule.adapt && describeAdapt(rule.adapt),

@@ -234,7 +234,7 @@ describe('weir rules', () => {
 rules:
   - { name: a, limits: [{ rate: 50/s }], on_partition: share }
   - { name: b, limits: [{ rate: 50/s }] }
-  - { name: c, limits: [{ rate: 50/s }], decided_by: local }
+  - { name: c, limits: [{ rate: 50/s, per: region }] }
 `,
     )
     expect(await weir('rules', 'check', path)).toBe('ok')

@@ -4,10 +4,6 @@ import {
   REDIAL_JITTER,
   REDIAL_MS_MAX,
 } from '../../cluster/libp2p/resource-limits.ts'
-import {
-  LOCAL_SYNC_HISTORY,
-  LOCAL_SYNC_VALID_MS,
-} from '../../cluster/local-mode/local-mode-sync.ts'
 import { SEED_JOIN_TIMEOUT_MS } from '../../cluster/membership/join-barrier.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../cluster/regions/resource-limits.ts'
 import { AWAITED_KEY_MS } from '../../cluster/routing/request-router.ts'
@@ -57,10 +53,6 @@ test('a forwarded check is stale only after its sender has given up', () => {
 test('the sender of a check waits for the counts of a key, but not for the end of a transfer', () => {
   expect(FORWARD_TIMEOUT_MS_MAX).toBeGreaterThan(AWAITED_KEY_MS)
   expect(FORWARD_TIMEOUT_MS_MAX).toBeLessThan(OWNERSHIP_TRANSFER_MS_MAX)
-})
-
-test('local mode remembers a sync message per tick for as long as its acknowledgement is valid', () => {
-  expect(LOCAL_SYNC_HISTORY * TICK_MS).toBeGreaterThanOrEqual(LOCAL_SYNC_VALID_MS)
 })
 
 test.for([false, true])(

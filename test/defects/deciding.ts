@@ -214,28 +214,4 @@ export const DECIDING: readonly Defect[] = [
     ],
     scenarios: ['leases-late'],
   },
-  {
-    name: 'local-quota-ignored',
-    breaks: 'a node may be ahead of the others by more than its quota',
-    edits: [
-      {
-        file: 'src/core/limiter/local-mode.ts',
-        find: 'Math.max(0, quota - unacknowledged)',
-        replace: 'Math.max(burst, unacknowledged)',
-      },
-    ],
-    scenarios: ['local-bursts', 'local-slow-links'],
-  },
-  {
-    name: 'local-alone-at-once',
-    breaks: 'a node uses its own share while others still rely on it',
-    edits: [
-      {
-        file: 'cluster/local-mode/local-mode-sync.ts',
-        find: "nowMs >= this.#lastBoundedMs + LOCAL_SYNC_VALID_MS ? 'isolated' : 'pending'",
-        replace: "'isolated'",
-      },
-    ],
-    scenarios: ['local-split-2-1', 'local-cut-two', 'local-flapping'],
-  },
 ]

@@ -146,9 +146,8 @@ export const MODIFIERS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/level/share.ts',
-        find: '  store.setPartitionMultiplier(row, weight, isExclusive)\n',
-        replace:
-          '  store.setPartitionMultiplier(row, weight, isExclusive)\n  if (isExclusive) return\n',
+        find: '  store.setPartitionMultiplier(row, weight)\n',
+        replace: '  store.setPartitionMultiplier(row, weight)\n  if (weight > 0) return\n',
       },
     ],
     scenarios: ['local-split-changing-limits'],

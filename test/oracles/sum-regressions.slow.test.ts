@@ -10,7 +10,7 @@ test.each([
   ['a new member brings the first override', [1_098]],
   ['tiers come and go before peers have listed them', [20_138]],
   ['a refund follows a move at once', [2_126, 2_158]],
-  ['a refund returns carried use in local mode', [1_019, 11_286]],
+  ['a refund returns carried use', [1_019, 11_286]],
 ])(
   'the sum holds if %s',
   async (_, seeds) => {
@@ -28,7 +28,6 @@ test(
     const sequence: Sequence = {
       nodes: 1,
       algorithm: 'fixed-window',
-      isLocal: false,
       mayExceed: false,
       hasBillingDay: false,
       tiers: 'none',
@@ -57,7 +56,6 @@ test(
     const sequence: Sequence = {
       nodes: 9,
       algorithm: 'fixed-window',
-      isLocal: false,
       mayExceed: false,
       hasBillingDay: false,
       tiers: 'apart',

@@ -5,7 +5,6 @@ import { type Limits, PACE, type Properties, type Step } from './ledger/sequence
 
 const slow = (count: number) => ({ rate: `${count}/30d` })
 const permits = (count: number) => ({ algorithm: 'concurrency', count, expires: '30d' }) as const
-const LOCAL: Properties = { decided_by: 'local' }
 const TIERS: Properties = { tier: '{descriptor.plan}' }
 const READS = [0, 1, 2].map((node): Step => ({ action: 'read', node }))
 
@@ -20,7 +19,7 @@ async function differences(
   return (await play({ key, file, steps: [...steps, ...READS] }, seed)).wrong
 }
 
-test.each([LOCAL, TIERS])('a debt that moves to several limits counts once: %o', async (rule) => {
+test.each([{}, TIERS])('a debt that moves to several limits counts once: %o', async (rule) => {
   const wrong = await differences(
     'key-22',
     rule,
@@ -38,7 +37,7 @@ test.each([LOCAL, TIERS])('a debt that moves to several limits counts once: %o',
 test('a fast limit does not pay the debt that has moved to a slow one', async () => {
   const wrong = await differences(
     'key-235',
-    LOCAL,
+    {},
     [slow(120)],
     [
       { action: 'file', limits: [slow(90), PACE] },
@@ -183,7 +182,7 @@ test('use that did not fit into a bucket counts once after its debt has moved th
   expect(await differences('key-588', {}, [slow(240), slow(60)], steps)).toEqual([])
 })
 
-test('in local mode, use above the burst is not carried again beside a refund', async () => {
+test('use above the burst is not carried again beside a refund', async () => {
   const steps: Step[] = [
     { action: 'penalty', node: 1, cost: 216 },
     { action: 'refund', node: 2, cost: 120 },
@@ -192,29 +191,26 @@ test('in local mode, use above the burst is not carried again beside a refund', 
     { action: 'refund', node: 1, cost: 60 },
     { action: 'check', node: 0, cost: 10 },
   ]
-  expect(await differences('key-249', LOCAL, [slow(180)], steps)).toEqual([])
+  expect(await differences('key-249', {}, [slow(180)], steps)).toEqual([])
 })
 
-describe.each([0, 1, 2])(
-  'node %i restarts after a key in local mode has lost its override',
-  (node) => {
-    const LOSS: readonly Step[] = [
-      { action: 'override', limits: [slow(180)] },
-      { action: 'check', node: 1, cost: 10 },
-      { action: 'override' },
-      { action: 'restart', node },
-    ]
-    const USE_UP: Step = { action: 'use up', node: (node + 2) % 3 }
+describe.each([0, 1, 2])('node %i restarts after a key has lost its override', (node) => {
+  const LOSS: readonly Step[] = [
+    { action: 'override', limits: [slow(180)] },
+    { action: 'check', node: 1, cost: 10 },
+    { action: 'override' },
+    { action: 'restart', node },
+  ]
+  const USE_UP: Step = { action: 'use up', node: (node + 2) % 3 }
 
-    test.each([
-      ['a reset there lasts', LOCAL, { action: 'reset', node }],
-      ['the next override counts the use once', LOCAL, { action: 'override', limits: [slow(240)] }],
-      ['the use goes to its tier', { ...LOCAL, ...TIERS }, { action: 'use up', node }],
-    ] as const)('%s', async (_, rule, step) => {
-      expect(await differences('key-30', rule, [slow(240)], [...LOSS, step, USE_UP])).toEqual([])
-    })
-  },
-)
+  test.each([
+    ['a reset there lasts', {}, { action: 'reset', node }],
+    ['the next override counts the use once', {}, { action: 'override', limits: [slow(240)] }],
+    ['the use goes to its tier', TIERS, { action: 'use up', node }],
+  ] as const)('%s', async (_, rule, step) => {
+    expect(await differences('key-30', rule, [slow(240)], [...LOSS, step, USE_UP])).toEqual([])
+  })
+})
 
 test('a refund is counted in full although earlier use does not fit into the bucket', async () => {
   const wrong = await differences(
@@ -278,7 +274,7 @@ test('a debt under former limits outlasts a split', async () => {
   expect(await differences('key-518', {}, [slow(120)], steps)).toEqual([])
 })
 
-test('use that moves in local mode reaches all nodes at once', async () => {
+test('use that moves reaches all nodes at once', async () => {
   const steps: Step[] = [
     ...[60, 60, 47].map((cost, node): Step => ({ action: 'check', node, cost })),
     { action: 'override', limits: [slow(240)] },
@@ -286,7 +282,7 @@ test('use that moves in local mode reaches all nodes at once', async () => {
     { action: 'override' },
     { action: 'check', node: 1, cost: 9 },
   ]
-  expect(await differences('key-263', { ...LOCAL, ...TIERS }, [slow(180)], steps)).toEqual([])
+  expect(await differences('key-263', TIERS, [slow(180)], steps)).toEqual([])
 })
 
 test('a refund of permits returns no token that a window has admitted before', async () => {
@@ -318,12 +314,11 @@ test('a slow debt moves completely although a fast limit has room', async () => 
     { action: 'penalty', node: 2, cost: 68 },
     { action: 'pause', ms: 1_000 },
     { action: 'penalty', node: 0, cost: 127 },
-    { action: 'toggle', property: 'decided_by' },
     { action: 'check', node: 2, cost: 3 },
     { action: 'refund', node: 2, cost: 150 },
     { action: 'pause', ms: 10_000 },
   ]
-  expect(await differences('key-528', LOCAL, [slow(60)], steps)).toEqual([])
+  expect(await differences('key-528', {}, [slow(60)], steps)).toEqual([])
 })
 
 test('no use moves to limits of a key that are only permits', async () => {
@@ -375,7 +370,7 @@ test('a restarted node knows the debt under former limits of the rule', async ()
     { action: 'restart', node: 0 },
     { action: 'suspend', what: 'rule', as: 'off' },
   ]
-  expect(await differences('key-180', LOCAL, [slow(120)], steps)).toEqual([])
+  expect(await differences('key-180', {}, [slow(120)], steps)).toEqual([])
 })
 
 test('a new debt moves to an override that has counted more than its present burst', async () => {
@@ -388,7 +383,7 @@ test('a new debt moves to an override that has counted more than its present bur
     { action: 'read', node: 1 },
     { action: 'override', limits: [slow(240)] },
   ]
-  expect(await differences('key-239', LOCAL, [slow(180)], steps)).toEqual([])
+  expect(await differences('key-239', {}, [slow(180)], steps)).toEqual([])
 })
 
 test('use returns to a tier whose first counts were not gossiped yet', async () => {

@@ -31,7 +31,6 @@ const FEATURES: Readonly<Record<SimulatedFeature, Feature | undefined>> = {
   priority: undefined,
   leases: 'leases',
   overshoot: 'overshoot',
-  'local mode': 'local',
   regions: 'regions',
   'per region': 'per_region',
   quotas: 'envoy_quotas',

@@ -99,8 +99,6 @@ export const RULES_FILE: Meanings = {
   leases: 'leases',
   'regions: owner': 'default',
   'regions: lease': 'regions',
-  'decided_by: owner': 'default',
-  'decided_by: local': 'local',
   drain_on_deny: 'drain',
   block: 'block',
 }

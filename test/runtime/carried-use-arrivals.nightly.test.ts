@@ -49,8 +49,6 @@ describe.each([
   ['a restart from disk', (cluster: MemoryCluster) => cluster.restartAll()],
   ['a rolling restart', rollAll],
 ])('after %s, 30 of 120 remain if a key has used 90', (_, restart) => {
-  const local = { decided_by: 'local' }
-  const slow = [{ rate: '100/30d' }]
   test.each([
     ['and gets an override in a rule with tiers', tiered(MONTHLY), tiered(MONTHLY, {}, RAISED)],
     ['and its rule gains tiers', plain(MONTHLY), tiered(RAISED)],
@@ -59,11 +57,6 @@ describe.each([
       'and its tiers begin to count together',
       tiered(MONTHLY),
       tiered(RAISED, { tiers_count: 'together' }),
-    ],
-    [
-      'and gets an override in local mode',
-      plain(slow, local),
-      plain(slow, local, [{ rate: '120/30d' }]),
     ],
     [
       'and its limit begins to count per region',

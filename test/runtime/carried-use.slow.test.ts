@@ -378,24 +378,11 @@ test('each limit of a key keeps its own use', async () => {
   expect(await left()).toEqual([1_100])
 })
 
-test('in local mode, a key keeps what it has used when it gets and loses an override', async () => {
-  const local = { decided_by: 'local' }
-  const { use, left, set, remove } = await start(plain(local))
-  // Each node can admit a third of the burst at once.
-  for (const cost of [20, 20, 10]) await use(cost)
-  await set(...overridesOf('75/d'))
-  expect(await left()).toEqual([25])
-  await use(5)
-  await remove(...overridesOf('75/d'))
-  expect(await left()).toEqual([5])
-})
-
 test.each([
   ['off', { mode: 'off' }],
   ['in shadow mode', { mode: 'shadow' }],
   ['unlimited', { limits: 'unlimited' }],
   ['blocked', { limits: [{ rate: '0/s' }] }],
-  ['local', { decided_by: 'local' }],
   ['with a block', { block: '1m' }],
   ['open to limits in requests', { limits_from_request: true }],
   ['per region', { limits: [{ rate: '60/d', per: 'region' }] }],
@@ -409,9 +396,9 @@ test.each([
   expect(await left()).toEqual([15])
 })
 
-test('in local mode, the use in two tiers is carried once', async () => {
+test('the use in two tiers is carried once', async () => {
   const limits = [{ rate: '60/d' }]
-  const rules = tiered('60/d', { decided_by: 'local' })
+  const rules = tiered('60/d')
   const { cluster, use, left, set } = await start({
     ...rules,
     tiers: { ...rules.tiers, free: { limits } },
@@ -423,19 +410,6 @@ test('in local mode, the use in two tiers is carried once', async () => {
   await use(8)
   await use(8)
   expect(await left()).toEqual([2])
-})
-
-test('in local mode, use is carried once, however many nodes get checks at the same time', async () => {
-  const local = { decided_by: 'local' }
-  const { cluster, done, use, left, reload } = await start(plain(local))
-  for (const cost of [20, 20, 10]) await use(cost)
-  await reload(plain(local, PATTERN))
-  await done(
-    Promise.all(
-      cluster.nodes.flatMap(({ checks }) => KEYS.map((key) => checks.check({ rule: 'api', key }))),
-    ),
-  )
-  expect(await left()).toEqual([17])
 })
 
 test('a node does not carry use that a refund at another node has returned', async () => {
@@ -544,12 +518,12 @@ describe('the first limits of its own get the debt of a key on resting nodes', (
   })
 })
 
-test('local mode does not carry a debt twice after its tier has lost a limit', async () => {
-  const local = (...rates: string[]) => ({
-    ...tiered('1/s', { decided_by: 'local' }),
+test('a debt is not carried twice after its tier has lost a limit', async () => {
+  const free = (...rates: string[]) => ({
+    ...tiered('1/s'),
     tiers: { free: { limits: rates.map((rate) => ({ rate })) } },
   })
-  const { cluster, done, reload, set, remove } = await start(local('90/h', '60/h'))
+  const { cluster, done, reload, set, remove } = await start(free('90/h', '60/h'))
   const checks = KEYS.map((key) => ({ rule: 'api', key }))
   const expectDebts = async () => {
     for (const check of checks) {
@@ -559,7 +533,7 @@ test('local mode does not carry a debt twice after its tier has lost a limit', a
   }
   for (const check of checks)
     await done(cluster.node().checks.adjust('penalise', { ...check, cost: 99 }))
-  await reload(local('60/h'))
+  await reload(free('60/h'))
   await expectDebts()
   await set(...overridesOf('60/h'))
   await remove(...overridesOf('60/h'))

@@ -37,7 +37,6 @@ function checkSizes(
     check(`rows of ${rule.name}`, store.table.highWaterRow, rowsMax)
     check(`keys of ${rule.name}`, store.table.keyCount, rowsMax)
     check(`leased keys of ${rule.name}`, store.issuedLeases.keyCount, LEASED_KEYS_MAX)
-    check(`unacknowledged keys of ${rule.name}`, store.acknowledgements.keyCount, rowsMax)
     check(`unsent keys of ${rule.name}`, store.dirtyKeys.size, rowsMax)
   }
   check('pending forwards', replica.pending, FORWARDS_PENDING_MAX)

@@ -35,8 +35,6 @@ const EMPTY_WINDOW = {
   membershipSyncs: 0,
   digests: 0,
   links: 0,
-  localRules: 0,
-  localRulesOfPeers: 0,
 }
 /** Checks and decisions since its start. `received` are checks that other nodes forwarded to it. */
 const NO_CHECKS = { requested: 0, received: 0, lateAnswers: 0, forwarded: 0, replied: 0 }
@@ -50,16 +48,13 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
  *                 + names + addresses
  *     gossip    ≤ T/(0.9·g) + 2 + T/50 ms for early flushes + 1 per 2,500 numbers
  *     sync      ≤ peers·⌈N/23⌉·(T/g + 2), and as many again for each new link
- *     digest    ≤ (T/5 s + 2 + peers + 2·new links + peers·changes + changes of peers + losses)·⌈limits/48⌉
+ *     digest    ≤ (T/5 s + 2 + peers + 2·new links + losses)·⌈limits/48⌉
  *     checks    forwarded ≤ 3·(requested by clients + received) + late answers, since the start
  *     decisions ≤ checks received, since the start
  *
- * Changes are those of rules in local mode, after which a node compares its counts with each peer.
- * The peer answers with digests of the tables that only it has.
  * A node undoes what a late answer has admitted. Losses are 0, unless gossip may be lost or late or
  * the cluster was disturbed. Then each heartbeat
- * of a peer, T/(0.9·g) + 2 of them, may report a loss. In local mode, counts that a lying node has
- * inflated are such losses, too: a node that rejects them asks for them again each second. If gossip is lost
+ * of a peer, T/(0.9·g) + 2 of them, may report a loss. If gossip is lost
  * during a disturbance, losses count twice, because a silent peer gets each digest again.
  *
  * A tick may send several gossip frames if many keys have changed; the term for numbers covers
@@ -98,18 +93,9 @@ export const trafficBounds: Oracle = {
       check('membership syncs', node.membershipSyncs, framesPerSync * syncs)
       // Nodes compare their counts until some time after a disturbance.
       const quietMs = world.nowMs - timeline.lastDisturbanceMs - ANTI_ENTROPY_INTERVAL_MS
-      const rejectsCounts =
-        timeline.hasInflatedCounts && experiment.rules.some(({ local }) => local)
-      const causes = [losesGossip || rejectsCounts, quietMs <= WINDOW_MS || isCutOff(id)]
+      const causes = [losesGossip, quietMs <= WINDOW_MS || isCutOff(id)]
       const losses = causes.filter(Boolean).length * peers * ticks
-      const rounds =
-        WINDOW_MS / ANTI_ENTROPY_INTERVAL_MS +
-        2 +
-        peers +
-        2 * node.links +
-        peers * node.localRules +
-        node.localRulesOfPeers +
-        losses
+      const rounds = WINDOW_MS / ANTI_ENTROPY_INTERVAL_MS + 2 + peers + 2 * node.links + losses
       check('digests', node.digests, rounds * Math.ceil(limits / FRAME_DIGESTS_MAX))
       const attempts = FORWARD_ATTEMPTS_MAX * (node.requested + node.received)
       check('checks', node.forwarded, attempts + node.lateAnswers)
@@ -118,11 +104,6 @@ export const trafficBounds: Oracle = {
     return {
       onRequest: ({ node }) => {
         trafficOf(node).requested += 1
-      },
-      onRuleChange(node, { local }) {
-        if (!local) return
-        for (const id of world.nodeIds)
-          trafficOf(id)[id === node ? 'localRules' : 'localRulesOfPeers'] += 1
       },
       onEvent(node, event) {
         if (event.type === 'link') trafficOf(node).links += 1

@@ -54,7 +54,6 @@ interface KeyTally {
  * keys with one limit, unit costs and no penalties are measured, and not while tables are full or clocks or rules differ.
  * While allotments follow a new demand, invariant 35 applies instead. Under quotas, invariant 46
  * does: the ledger lacks what Envoys admit, and their shares follow a demand more slowly than the probe ends.
- * Local mode is not measured after a node has inflated counts: nodes that reject them keep to their own share.
  */
 export const rateAfterRecovery: Oracle = {
   invariant: 16,
@@ -62,9 +61,6 @@ export const rateAfterRecovery: Oracle = {
   watch({ world, experiment, gossipIntervalMs, timeline, model, judges, report }) {
     const measurableRules = new Set(
       experiment.rules.filter((rule) => isMeasurable(rule, experiment)).map(({ name }) => name),
-    )
-    const localRules = new Set(
-      experiment.rules.filter(({ local }) => local).map(({ name }) => name),
     )
     const tallies = new Map<ReferenceKey, KeyTally>()
     const tallyOf = (key: ReferenceKey) =>
@@ -92,7 +88,6 @@ export const rateAfterRecovery: Oracle = {
         countRetentionMs(policy, gossipIntervalMs)
       const isExcused =
         key.policies.length > 1 ||
-        (timeline.hasInflatedCounts && localRules.has(key.rule)) ||
         share * policy.burst < BURST_MIN * (share < 1 ? 2 : 1) ||
         sinceMs < recoveredMs ||
         areSharesMoving(experiment, key, sinceMs, world.nowMs) ||

@@ -45,11 +45,6 @@ export function splitOvershoot(
   )
 }
 
-/** q = ⌊B/N⌋: the tokens by which a node in local mode may be ahead of another one. */
-export function localQuota(burst: number, members: number): number {
-  return Math.floor(burst / members)
-}
-
 /** C: the `overshoot` of a rule for a key with these limits. It is 0 where only the owner can decide. */
 export function ruleOvershoot(
   { overshoot }: Rule,

@@ -14,8 +14,7 @@ export interface HeldEvents {
    * The maximum that an honest fold can compute from these events:
    *
    * - draining: the true level + R·slice, if a meter was empty meanwhile that starts full and moves every
-   *   event to the end of its slice; otherwise the true level + the start value. The start value is B, or
-   *   2·B in local mode.
+   *   event to the end of its slice; otherwise the true level + B.
    * - aligned or calendar window: the true level, because each window is a slice
    * - sliding or first-hit window: all tokens in the slices that the last period overlaps
    */
@@ -62,7 +61,7 @@ function findEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
   for (const { atMs, actorMs, cost, owed = 0 } of events) {
     const counted = isDebt(held, policy, actorMs)
       ? cost
-      : owed + Math.min(cost - owed, Math.max(0, held.horizonTokens - meter.levelAt(atMs)))
+      : owed + Math.min(cost - owed, Math.max(0, policy.burst - meter.levelAt(atMs)))
     peakLevel = Math.max(peakLevel, meter.admit(atMs, counted))
   }
   const trueLevel = meter.levelAt(held.nowMs)
@@ -75,7 +74,7 @@ function findEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
 
 /**
  * Whether use above the burst is a debt. If other limits may have applied in its slice, the bucket
- * was only full, apart from the tokens that the counts mark. In local mode that is up to 2·B.
+ * was only full, apart from the tokens that the counts mark.
  */
 function isDebt({ limit }: HeldKey, policy: LimitPolicy, actorMs: number): boolean {
   const startMs = Math.floor(actorMs / limit.sliceMs) * limit.sliceMs
@@ -170,7 +169,7 @@ function foldTolerance(
     const { rate } = policy
     return hasDrainedEmpty(held, policy, refunded)
       ? (rate.count / rate.periodMs) * limit.sliceMs
-      : held.horizonTokens
+      : policy.burst
   }
   if (!isSliding(policy) && !opensOnFirstHit(policy)) return 0
   const sliced = slicedMeterOf(policy, limit.sliceMs)
@@ -179,12 +178,12 @@ function foldTolerance(
 }
 
 function hasDrainedEmpty(
-  { limit, oldestSlice, newestSlice, nowMs, counts, horizonTokens }: HeldKey,
+  { limit, oldestSlice, newestSlice, nowMs, counts }: HeldKey,
   policy: LimitPolicy,
   refunded: readonly number[],
 ): boolean {
   const perMs = policy.rate.count / policy.rate.periodMs
-  let level = horizonTokens
+  let level = policy.burst
   let cursorMs = Math.min(oldestSlice * limit.sliceMs, nowMs)
   for (let slice = oldestSlice; slice <= newestSlice; slice++) {
     const endMs = Math.min((slice + 1) * limit.sliceMs, nowMs)

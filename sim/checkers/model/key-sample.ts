@@ -3,9 +3,8 @@ import type { Actor, NodeId } from '../../../crdt/node-id.ts'
 import { oldestLive, type SlicedCounters, sliceAt } from '../../../crdt/sliced-counter.ts'
 import { rememberedMs } from '../../../src/core/limiter/changes/source-limit.ts'
 import type { TableRow } from '../../../src/core/limiter/changes/use-elsewhere.ts'
-import type { Limit } from '../../../src/core/limiter/limit.ts'
+import { type Limit, limitsOfRule } from '../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
-import { limitsOfRule } from '../../../src/core/limiter/local-mode.ts'
 import { ELSEWHERE } from '../../../src/core/limiter/store/actor-table.ts'
 import type { KeyStore } from '../../../src/core/limiter/store/key-store.ts'
 import { CREDIT, NO_ROW } from '../../../src/core/limiter/store/key-table.ts'
@@ -13,7 +12,7 @@ import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import { hasSlots, type Meter } from './meter.ts'
+import type { Meter } from './meter.ts'
 import type { ReferenceKey, ReferenceModel } from './reference-model.ts'
 
 /**
@@ -45,8 +44,6 @@ export interface HeldKey extends TableCounts {
   readonly node: NodeId
   readonly limit: Limit
   readonly limitIndex: number
-  /** What a fold may assume to be in use before its oldest slice: B, or 2·B in local mode. */
-  readonly horizonTokens: number
   /** All limits of the table. A rule with other slices has another table of the same name. */
   readonly tableLimits: readonly Limit[]
   /** What each limit of the table counts, as the node labels it. Empty if the slices tell them apart. */
@@ -174,12 +171,8 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
     const remembered = other.store.limits.map(rememberedMs)
     return tableCounts(limiter, key, other, remembered.indexOf(Math.max(...remembered)), nowMs)
   })
-  const isLocal =
-    limiter.rule(key.rule)?.rule.local === true &&
-    store.tableName === key.rule &&
-    key.policies.every((policy) => hasSlots([policy]))
   const { roles = [] } = row === NO_ROW ? store : store.ofKey(row)
-  return key.policies.map(({ burst }, limitIndex) => {
+  return key.policies.map((_, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
     const counters = store.counters[limitIndex] as SlicedCounters
     const levelAt = (atMs: number) => {
@@ -195,7 +188,6 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       node,
       limit,
       limitIndex,
-      horizonTokens: isLocal ? 2 * burst : burst,
       tableLimits: store.limits,
       roles: roles.map(({ kind, rank }, at) => `${store.limits[at]?.sliceMs} ${kind} ${rank}`),
       nowMs,

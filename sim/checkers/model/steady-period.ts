@@ -44,8 +44,6 @@ interface Uncertainty {
  * leaves the level as it is. But slots at a lowered pace start after the meter has drained their tokens,
  * and the decider must count them again when the limit rises (invariant 38).
  *
- * Keys in local mode are never exact, because each node lacks recent admissions of the others.
- *
  * Experiments are not applicable if clocks or rules differ, counts are inflated, or a table is
  * full. An honest decider may then be exact by its own data, which the oracle does not have.
  */
@@ -54,7 +52,6 @@ export class SteadyPeriod {
   readonly #uncertainties = new Map<ReferenceKey, Uncertainty>()
   readonly #exactSinceMs = new Map<ReferenceKey, number>()
   readonly #overdrawnMs = new Map<ReferenceKey, number>()
-  readonly #localModeRules: ReadonlySet<string>
   readonly #quotaRules: ReadonlySet<string>
   readonly #leaseRules: ReadonlySet<string>
   readonly #waitingRules: ReadonlySet<string>
@@ -68,7 +65,6 @@ export class SteadyPeriod {
     const { rules } = context.experiment
     const names = rules.map(({ name }) => name)
     this.#quotaRules = new Set(names.filter((name) => hasQuotas(context.experiment, name)))
-    this.#localModeRules = new Set(rules.filter(({ local }) => local).map(({ name }) => name))
     this.#waitingRules = waitingRulesOf(context.experiment)
     this.#leaseRules = leasedRulesOf(context.experiment)
   }
@@ -86,7 +82,6 @@ export class SteadyPeriod {
    * penalty of the key with its cost in `passing`. At other times `passing` is 0.
    */
   isExact(key: ReferenceKey, passing: number): boolean {
-    if (this.#localModeRules.has(key.rule)) return false
     if (this.#quotaRules.has(key.rule)) return false
     const isForDivided = this.#keys === 'divided'
     if (isDivided(this.#context.experiment, key.rule, key.policies) !== isForDivided) return false

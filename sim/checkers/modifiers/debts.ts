@@ -36,14 +36,14 @@ interface Debt {
  * one has paid it sooner.
  *
  * Other faults may lose the counts of a penalty, so the oracle forgets all debts until the cluster is
- * steady. In local mode and with allotments, other nodes go on until they learn of the penalty.
+ * steady. With allotments, other nodes go on until they learn of the penalty.
  */
 export function debtsStay(boundOf: BoundOf): Oracle {
   return {
     invariant: 39,
     name: 'debts stay',
     watch({ world, experiment, gossipIntervalMs, timeline, model, judges, report }) {
-      const owned = experiment.rules.filter(({ local, regions }) => !local && regions !== 'lease')
+      const owned = experiment.rules.filter(({ regions }) => regions !== 'lease')
       const rules = new Set(owned.map(({ name }) => name))
       const debts = new Map<ReferenceKey, Debt>()
       const allowances = new Allowances(world, boundOf)

@@ -70,7 +70,6 @@ export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false)
       onPartition: rule.onPartition ?? 'majority',
       partitionWeights: rule.partitionWeights ?? 'nodes',
       leases: hasAutomaticLeases ? rule.leases : (rule.leases ?? false),
-      local: rule.local ?? false,
       regions: rule.regions,
       acceptsLimits: rule.acceptsLimits ?? false,
       individualLimits: (rule.individualLimits ?? []).map((limits) => limits.map(restoreLimit)),

@@ -42,14 +42,14 @@ export function findTrafficLimit(book: RuleBook, nowMs: number): RuleLimit | und
 }
 
 function sharedLimits(book: RuleBook, nowMs: number): RuleLimit[] {
-  return book.definitions.flatMap(({ name, mode, local }) => {
+  return book.definitions.flatMap(({ name, mode }) => {
     const [limits, other] = EXAMPLE_KEYS.map((key) => {
       const matched = book.named(name, key, () => undefined, nowMs)
       return (
         matched?.limits ?? book.coreRules.find((rule) => rule.name === matched?.counter)?.limits
       )
     })
-    const isSuitable = mode === 'enforce' && !local && limits === other
+    const isSuitable = mode === 'enforce' && limits === other
     return limits === undefined || !isSuitable ? [] : [{ rule: name, limit: tightest(limits) }]
   })
 }

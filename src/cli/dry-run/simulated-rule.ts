@@ -44,7 +44,7 @@ export function selectRule(
 
 /** @throws CommandError if the rule has no limits that a fault could affect. */
 export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule, file: string) {
-  const { name, cost, onPartition, leases, local, regions } = definition
+  const { name, cost, onPartition, leases, regions } = definition
   const limits = isTiered(definition.limits)
     ? (book.definition.tiers.find((one) => one.name === tier)?.limits ?? [])
     : definition.limits
@@ -52,11 +52,10 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
   if (typeof limits === 'string') {
     throw refusal(`${what} is ${limits}, so nodes count nothing: choose another rule or --tier`)
   }
-  if (local || regions === 'each') {
-    const why = local
-      ? 'decided_by: local, where each node has an equal share in a split'
-      : 'only limits per region, of which each side of a split has the whole'
-    throw refusal(`${what} has ${why}. No policy changes that: choose another rule`)
+  if (regions === 'each') {
+    throw refusal(
+      `${what} has only limits per region, of which each side of a split has the whole. No policy changes that: choose another rule`,
+    )
   }
   const overshoot = overshootOf(definition)
   const counter: Rule = {

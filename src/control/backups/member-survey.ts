@@ -103,8 +103,7 @@ function ownState(driver: SurveyRuntime['driver'], hasAllLimits: boolean): Membe
     awaitsCounts: hasSplitJustEnded || hasLeavers,
     hasJoiners: membership.joiningPeers().length > 0,
     hasAllLimits,
-    needsAllKeys:
-      !membership.mode.isPartial || limiter.localMode.hasRules || regions.own !== undefined,
+    needsAllKeys: !membership.mode.isPartial || regions.own !== undefined,
     firstStartMs: Math.min(membersSinceMs, ...unrestored.map(({ fromMs }) => fromMs)),
     sinceMs: Math.min(membersSinceMs, ...writers.map(({ fromMs }) => fromMs)),
   }

@@ -14,7 +14,7 @@ export function* changedKeysOfTiers(
   writes: Iterable<EntryWrite>,
   limits: ManagedLimits,
 ): Generator<OwnLimits, void> {
-  const tiered = limits.book.definitions.filter((rule) => !rule.local && countsTiersApart(rule))
+  const tiered = limits.book.definitions.filter(countsTiersApart)
   // Compares the start of the text, because most of a million entries may belong to other rules.
   const starts = tiered.map(({ name }) => `{"rule":${JSON.stringify(name)},"key`)
   if (starts.length === 0) return

@@ -59,7 +59,7 @@ export interface Target {
 }
 
 /** The properties of a rule that determine the form of its keys. */
-export type KeyedRule = Pick<RuleDefinition, 'name' | 'key' | 'local'>
+export type KeyedRule = Pick<RuleDefinition, 'name' | 'key'>
 
 /** Undefined without a value, and for entries of a later release that this one does not know. */
 export function parseEntry(value: string | null | undefined): LimitEntry | undefined {
@@ -156,5 +156,5 @@ export function isSingleKey(
   limits: LimitSet,
 ): boolean {
   if (isKeyEntry(entry) && isPattern(entry.key)) return false
-  return rule.local !== true && !areTooLongForName(rule.name, limits)
+  return !areTooLongForName(rule.name, limits)
 }

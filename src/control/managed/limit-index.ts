@@ -100,7 +100,7 @@ export class LimitIndex {
     if (value === null) return hadChange
     const hasLaterLimits = value.includes('"afterwards":')
     const [, plainRule, hash, limits = ''] = PLAIN_KEY.exec(value) ?? []
-    if (plainRule !== undefined && !hasLaterLimits && this.rule(plainRule).local !== true) {
+    if (plainRule !== undefined && !hasLaterLimits) {
       if (hash === undefined) this.#hasTexts = true
       this.#addLimits(plainRule, limits)
       return hadChange
@@ -152,7 +152,7 @@ export class LimitIndex {
 }
 
 export function formOf(book: RuleBook): string {
-  const keys = book.definitions.map(({ name, key, local }) => [name, key?.text, local])
+  const keys = book.definitions.map(({ name, key }) => [name, key?.text])
   return JSON.stringify([defaultAlgorithm(book), ...keys])
 }
 

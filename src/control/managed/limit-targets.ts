@@ -43,9 +43,7 @@ function targetOf(
     limits: writtenLimits(limits, defaultAlgorithm(book)) as LimitsInput,
     rules: rules.map(({ name }) => name),
     cost: Math.max(...rules.map(({ cost }) => cost)),
-    canRollOut: rules.every(
-      (rule) => !rule.local && canHaveOtherLimits(counterOfTier(rule, tier ?? NO_TIER)),
-    ),
+    canRollOut: rules.every((rule) => canHaveOtherLimits(counterOfTier(rule, tier ?? NO_TIER))),
   }
 }
 

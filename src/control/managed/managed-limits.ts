@@ -308,9 +308,9 @@ export class ManagedLimits implements RunTimeLimits {
    */
   #hasNewKeys(): boolean {
     return this.#book.definitions.some((rule) => {
-      const { name, local } = rule
+      const { name } = rule
       if (acceptsGrants(rule) && this.grantsOf(name) && !this.#book.hasGrants(name)) return true
-      return !local && this.keysOf(name) !== undefined && !this.#book.hasRunTimeKeys(name)
+      return this.keysOf(name) !== undefined && !this.#book.hasRunTimeKeys(name)
     })
   }
 

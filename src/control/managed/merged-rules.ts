@@ -101,7 +101,7 @@ function mergeShapes(file: FileShape, changes: readonly RuleChange[]): MergedSha
 
 /** Why the hash of a key is not enough. */
 export const NEEDS_TEXT =
-  'only hashes of keys are stored, and this needs the text: set patterns, networks, keys of rules with "decided_by: local" and keys with many long limits in the rules file'
+  'only hashes of keys are stored, and this needs the text: set patterns, networks and keys with many long limits in the rules file'
 
 /**
  * Gives a rule new limits, which also replace its tiers. Its limits per region stay, unless the new

@@ -3,7 +3,6 @@ import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts
 import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../../rules/book/counter-name.ts'
 import { areTooLongForName, counterOfTier } from '../../rules/book/rule-counters.ts'
 import { isTiered } from '../../rules/definition.ts'
-import { FEATURES, findRefusal, refusalAt } from '../../rules/validation/feature-pairs.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
 import { type ValidatedEntry, validateEntries } from '../managed/entry-validation.ts'
 import { findEntryWarnings } from '../managed/entry-warnings.ts'
@@ -173,10 +172,6 @@ export class RolloutEditor {
     }
     const limits = this.#limits.compile(changeOf(entry).limits)
     const rules = this.#rollouts.records.rulesOf(targetOf(entry))
-    const local = rules.find((rule) => rule.local)
-    const refusal = findRefusal('local', 'rollouts')
-    if (local !== undefined && refusal !== undefined)
-      return [refusalAt(refusal, [], 'value', refusal.message(FEATURES.rollouts, local.name))]
     const counters = rules.flatMap((rule) => {
       return 'tier' in entry && !('name' in entry)
         ? counterOfTier(rule, entry.tier)

@@ -18,10 +18,6 @@ export type PartitionLimit =
   | {
       readonly type: 'share'
       readonly share: { readonly reached: number; readonly members: number }
-      /**
-       * Only this node admits from this share, so admissions of other nodes count at their cost.
-       */
-      readonly isExclusive?: true
       /** The tokens of the key that this node has admitted in this partition. Default: 0. */
       readonly admitted?: number
     }
@@ -80,8 +76,8 @@ export function prepareKey(
   if (partitionLimit.type === 'unpartitioned') endShare(store, row, nowMs)
   else if (partitionLimit.type === 'full') liftShare(store, row, nowMs)
   else if (partitionLimit.type === 'share') {
-    const { share, isExclusive } = partitionLimit
-    store.setPartitionMultiplier(row, share.members / share.reached, isExclusive)
+    const { share } = partitionLimit
+    store.setPartitionMultiplier(row, share.members / share.reached)
     return { type: 'share', share, admitted: store.admittedInPartition(row) }
   }
   return partitionLimit

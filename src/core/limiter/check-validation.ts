@@ -28,21 +28,6 @@ export function validateWait(maxWaitMs: number | undefined): Rejection | undefin
   return createRejection('invalid_wait', detail)
 }
 
-/**
- * Additional limit for a check in local mode, where one of `members` nodes decides it by its quota.
- */
-export function validateQuota(
-  { cost, rule }: CheckRequest,
-  quota: number,
-  members: number,
-): Rejection | undefined {
-  if (cost <= quota) return undefined
-  return createRejection(
-    'invalid_cost',
-    `cost ${cost} of rule "${rule}" must be a whole number from 0 (ask only) to ${quota}, its smallest burst divided by the ${members} nodes that decide it (decided_by: local): a larger cost could never be allowed`,
-  )
-}
-
 function costRejection({ cost, rule }: CheckRequest, costMax: number): Rejection {
   return createRejection(
     'invalid_cost',

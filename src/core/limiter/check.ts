@@ -55,10 +55,7 @@ export interface Adaptation {
 
 /** A check that the evaluation of rules sends to the node. */
 export interface BackendCheck extends CheckRequest {
-  /**
-   * If true, a check gets no cached refusal and is not admitted at once, and the owner adjusts a key in
-   * local mode.
-   */
+  /** If true, a check gets no cached refusal and is not admitted at once. */
   readonly needsOwner?: boolean | undefined
   /** A check that may be undone brings an empty receipt. Its `undo` names it by the same receipt. */
   readonly receipt?: Receipt | undefined
@@ -96,9 +93,9 @@ export interface HashedCheckRequest {
 
 /**
  * Who decided: the key's owner (`owner`), this node with a lease from the owner (`lease`), a
- * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node in
- * local mode (`local`), the holder in this node's region (`region`), or this node within the
- * `overshoot` of the rule (`at_once`).
+ * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node as a
+ * fallback that has no linked peer (`local`), the holder in this node's region (`region`), or this node
+ * within the `overshoot` of the rule (`at_once`).
  */
 export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local' | 'region' | 'at_once'
 

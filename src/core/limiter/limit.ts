@@ -5,7 +5,7 @@ import { firstHitWindow } from './algorithms/first-hit-window.ts'
 import type { Limit } from './algorithms/limit-algorithm.ts'
 import { slidingWindow } from './algorithms/sliding-window.ts'
 import { tokenBucket } from './algorithms/token-bucket.ts'
-import type { Calendar, LimitPolicy } from './policy.ts'
+import type { Calendar, LimitPolicy, Rule } from './policy.ts'
 
 export type { Limit } from './algorithms/limit-algorithm.ts'
 
@@ -59,6 +59,15 @@ export function createLimit(
     default:
       return type satisfies never
   }
+}
+
+/** The limits of a rule, for its own key table. `sinceMs`: other limits may have applied before this time. */
+export function limitsOfRule(
+  { limits }: Rule,
+  gossipIntervalMs: number,
+  sinceMs: number,
+): readonly Limit[] {
+  return limits.map((policy) => limitOf({ ...createLimit(policy, gossipIntervalMs), sinceMs }))
 }
 
 const DEFAULT_ALGORITHM = { type: 'token-bucket' } as const
@@ -146,7 +155,6 @@ export function limitOf(limit: Limit): Limit {
     tokenUnits: limit.tokenUnits,
     drainPerMs: limit.drainPerMs,
     capacityUnits: limit.capacityUnits,
-    horizonUnits: limit.horizonUnits ?? limit.capacityUnits,
     sinceMs: limit.sinceMs ?? 0,
     sliceMs: limit.sliceMs,
     slices: limit.slices,
@@ -157,11 +165,6 @@ export function limitOf(limit: Limit): Limit {
     sliceCountMax: limit.sliceCountMax,
     receivedRole: limit.receivedRole,
   } as Limit
-}
-
-/** Whether it is a limit of a rule in local mode: see `withExtendedHorizon`. */
-export function hasExtendedHorizon({ capacityUnits, horizonUnits = 0 }: Limit): boolean {
-  return horizonUnits > capacityUnits
 }
 
 export function policiesOf(limits: readonly Limit[]): readonly LimitPolicy[] {

@@ -41,7 +41,6 @@ import {
   type KeyExport,
   LevelsWriter,
 } from './sync/levels-transfer.ts'
-import { LocalModeRules } from './sync/local-mode-rules.ts'
 import { CountsMerger, type OnCredit, type OnUse } from './sync/merge-counts.ts'
 import {
   type EntryFilter,
@@ -90,8 +89,6 @@ export class Limiter {
   #ruleStates: readonly RuleState[] = []
   /** The tables of former limits. */
   #formerStates: readonly RuleState[] = []
-  /** The counters in local mode. */
-  #localModeStates: readonly RuleState[] = []
   readonly #removedTables = new RemovedTables()
   readonly #countsMerger: CountsMerger
   readonly #options: LimiterOptions
@@ -102,8 +99,6 @@ export class Limiter {
   #mayRequestFlush = false
   /** The counts to gossip. */
   readonly deltas: Deltas
-  /** The rules that every node decides locally, and the counts to sync for them. */
-  readonly localMode: LocalModeRules
   /** The table of `SLOTS_RULE`, if this is one of the rules. */
   slots: KeyStore | undefined
   /** The idle rule that keeps counts for which the node has no rule, if it needs them. */
@@ -119,7 +114,6 @@ export class Limiter {
       former: () => this.#formerStates,
       isInternal: (name) => this.#rules.get(name)?.own.rule.isInternal === true,
     })
-    this.localMode = new LocalModeRules(() => this.#localModeStates, this.#newWriter)
     this.#countsMerger = new CountsMerger(
       this.actors,
       (block) => this.#tableForCounts(block),
@@ -132,12 +126,10 @@ export class Limiter {
 
   /**
    * Replaces the rules. The keys of a changed rule keep what they have used; those of a deleted rule
-   * lose it. Returns whether there are new local mode rules, whose counts this node could not keep
-   * until now.
+   * lose it.
    */
-  changeRules(rules: readonly Rule[], nowMs: number): boolean {
+  changeRules(rules: readonly Rule[], nowMs: number): void {
     const previous = new Map(this.#rules)
-    const localModeStores = new Set(this.#localModeStates.map(({ store }) => store))
     this.#rules.clear()
     for (const rule of rules) {
       const known = previous.get(rule.name)
@@ -149,7 +141,6 @@ export class Limiter {
       for (const store of stores) this.#removedTables.add(store)
     }
     this.#listTables()
-    return this.#localModeStates.some(({ store }) => !localModeStores.has(store))
   }
 
   #createTables(rule: Rule): RuleTables {
@@ -168,7 +159,6 @@ export class Limiter {
     this.#formerStates = rules.flatMap(({ former }) => [...former])
     this.#tables = new Map(this.tables.map((state) => [state.rule.name, state]))
     this.slots = this.#findStore(SLOTS_RULE.name)
-    this.#localModeStates = this.#ruleStates.filter(({ isLocalMode }) => isLocalMode)
   }
 
   #tableForCounts({ rule: name, sliceMs, roles }: CountsBlock): KeyStore | undefined {

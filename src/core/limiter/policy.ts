@@ -83,11 +83,6 @@ export interface Rule {
    * of them, and counts by itself. Default: one owner decides for all regions.
    */
   readonly regions?: 'lease' | 'each'
-  /**
-   * Whether every node decides by its own counts without forwarding checks; see `local-mode.ts`.
-   * Default: no.
-   */
-  readonly local?: boolean
   /** Lets the asked node admit at once while a key is far from its limits. Default: the owner decides. */
   readonly overshoot?: Overshoot
   /** Only with `overshoot`: customers do not see the numbers of an answer, so they may be estimates. */

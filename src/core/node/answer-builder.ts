@@ -9,7 +9,6 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { SHARE_RETRY_MS } from '../limiter/admission.ts'
 import type { Answer, DecidedBy } from '../limiter/check.ts'
 import type { Decision, Refused } from '../limiter/decision.ts'
-import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { overshootAmong } from '../limiter/overshoot/overshoot-limits.ts'
 import { DEFAULT_ON_PARTITION, type LimitPolicy } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
@@ -96,22 +95,14 @@ export class AnswerBuilder {
   #consistency(
     state: RuleState,
     { limit, type }: Decision,
-    decider: DecidedBy,
+    decidedBy: DecidedBy,
     owner: NodeId,
     nowMs: number,
     knownShare: LimitShare | undefined,
   ): AnswerConsistency {
-    // In local mode every node decides, so a decision of the owner is no more exact than that of a
-    // replica. The owner only gets checks from nodes that may not decide by themselves yet.
-    const isLocalMode =
-      state.isLocalMode && state.quota(this.#replica.localModeSync.deciderCount) > 0
-    const isAnyReplica =
-      isLocalMode && decider === 'owner' && !this.#replica.membership.mode.isPartial
-    const decidedBy = isAnyReplica ? 'replica' : decider
     const isFallback = decidedBy === 'replica' || decidedBy === 'local'
     const share =
       knownShare ?? limitShare(this.#replica, state, isFallback ? owner : this.#self.id, nowMs)
-    if (share.localModePeers !== undefined) return localModeConsistency(share.localModePeers, state)
     const policy = state.rule.limits[limit] as LimitPolicy
     // The counts of a fallback may be one gossip interval old.
     const fallbackOvershoot = isFallback ? policy.burst : 0
@@ -205,21 +196,4 @@ function retryAfterMsOf({ reason, retryAfterMs }: Refused): number {
 
 function tokenRate({ rate, burst }: LimitPolicy): TokenRate {
   return { tokensPerMs: rate.count / rate.periodMs, burst }
-}
-
-/**
- * In local mode every node decides. It knows the admissions of each other node, except for at most
- * one quota that is not synced yet: see `limiter/local-mode.ts`.
- */
-function localModeConsistency(
-  { type, members }: LocalModePeers,
-  state: RuleState,
-): AnswerConsistency {
-  const syncedConsistency = members === 1 ? 'exact' : 'degraded'
-  return {
-    decidedBy: 'local',
-    consistency: type === 'synced' ? syncedConsistency : 'partitioned',
-    overshootBound: (members - 1) * state.quota(members),
-    weight: { synced: 1, isolated: 1 / members, pending: 0 }[type],
-  }
 }

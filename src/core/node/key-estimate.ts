@@ -13,7 +13,7 @@ export function estimateKey(
   nowMs: number,
 ): KeyEstimate {
   const { replicaSets, membership } = replica
-  const decider = isPrepaid ? 'prepaid' : deciderOf(replica, state, hash, nowMs)
+  const decider = isPrepaid ? 'prepaid' : deciderOf(replica, state, hash)
   const hasCounts =
     decider === 'self' ||
     !membership.mode.isPartial ||
@@ -27,14 +27,13 @@ export function estimateKey(
 }
 
 function deciderOf(
-  { membership, regions, localModeSync }: Replica,
+  { membership, regions }: Replica,
   state: RuleState,
   { hi }: KeyHash,
-  nowMs: number,
 ): KeyEstimate['decider'] {
   const { id } = membership.self
   const owner = (state.isPerRegion ? regions : membership).placement.owner(hi) ?? id
-  if (owner === id || state.localModePeers(localModeSync, nowMs) !== undefined) return 'self'
+  if (owner === id) return 'self'
   if (!regions.isRemote(owner)) return 'peer'
   return state.hasAllotments ? 'prepaid' : 'distant'
 }

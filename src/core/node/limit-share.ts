@@ -9,7 +9,6 @@ import { partitionClosedDecision } from '../limiter/admission.ts'
 import type { CheckRequest, CounterAdjustment } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
-import type { LocalModePeers } from '../limiter/local-mode.ts'
 import { adjustLowered, capToLowered } from '../limiter/modifiers/lowered-limits.ts'
 import { decideWithModifiers, type Modifiers } from '../limiter/modifiers/modifiers.ts'
 import { endSlots } from '../limiter/modifiers/slots.ts'
@@ -22,8 +21,6 @@ const LEASE_TOKENS_MIN = 5
 
 /** The part of a rule's limits that this node may admit for a key. */
 export interface LimitShare {
-  /** Only in local mode: the nodes that decide the same key, each by itself. */
-  readonly localModePeers: LocalModePeers | undefined
   /** Whether this node reaches every member that may be alive. */
   readonly allMembersReachable: boolean
   readonly limit: PartitionLimit
@@ -45,10 +42,6 @@ export function limitShare(
   owner: NodeId,
   nowMs: number,
 ): LimitShare {
-  const localModePeers = state.localModePeers(replica.localModeSync, nowMs)
-  if (localModePeers !== undefined) {
-    return { localModePeers, allMembersReachable: true, limit: FULL_LIMIT }
-  }
   const { reachability, membership, regions } = replica
   if (state.isPerRegion) {
     const unreachable = membership.unreachable(nowMs)
@@ -63,7 +56,7 @@ export function limitShare(
   const reachable = reachability.reachableFor(owner, nowMs, partitionWeights)
   const limit = partitionLimit(onPartition, reachable)
   const isRecent = limit.type !== 'unpartitioned' && reachable.partitionedForMs < RECENT_MS
-  return { localModePeers, allMembersReachable, limit, isRecent }
+  return { allMembersReachable, limit, isRecent }
 }
 
 /** Decides a check within the share of this node. */
@@ -71,11 +64,10 @@ export function decideWithShare(
   state: RuleState,
   key: KeyHash,
   cost: number,
-  { localModePeers, limit }: LimitShare,
+  { limit }: LimitShare,
   nowMs: number,
   modifiers?: Modifiers,
 ): Decision {
-  if (localModePeers !== undefined) return state.decideInLocalMode(key, cost, localModePeers, nowMs)
   if (limit.type === 'closed') return partitionClosedDecision()
   const ofKey = limit.type === 'fair' ? fairLimit(state, key, limit.share, nowMs) : limit
   return modifiers === undefined
@@ -137,9 +129,4 @@ export function issueLease(
 
 /** A node learns within this time that the host of a dead member refuses connections. */
 const RECENT_MS = 1_000
-const FULL_LIMIT: PartitionLimit = { type: 'unpartitioned' }
-const FULL_SHARE: LimitShare = {
-  localModePeers: undefined,
-  allMembersReachable: true,
-  limit: FULL_LIMIT,
-}
+const FULL_SHARE: LimitShare = { allMembersReachable: true, limit: { type: 'unpartitioned' } }

@@ -52,8 +52,7 @@ export class ModifierSource {
 
   /**
    * All modifiers at the deciding node: those of the request (`asked`), the percentage of an
-   * adaptive limit, and the slots that earlier checks of the key have reserved. Local mode has
-   * none.
+   * adaptive limit, and the slots that earlier checks of the key have reserved.
    */
   ofDecision(
     state: RuleState,
@@ -65,7 +64,7 @@ export class ModifierSource {
     const percent = this.percentOf(state)
     const hasSlots =
       slots !== undefined && slots.table.keyCount > 0 && slots.table.find(hi, lo) !== NO_ROW
-    if ((asked === undefined && percent === 100 && !hasSlots) || state.isLocalMode) return undefined
+    if (asked === undefined && percent === 100 && !hasSlots) return undefined
     const isLowPriority = asked?.isLowPriority === true
     return {
       percent,

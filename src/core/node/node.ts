@@ -25,7 +25,11 @@ import type {
   KeyEstimate,
   Rejection,
 } from '../limiter/check.ts'
-import { tooManyLimitsRejection, validateAdjustment } from '../limiter/check-validation.ts'
+import {
+  tooManyLimitsRejection,
+  validateAdjustment,
+  validateCheck,
+} from '../limiter/check-validation.ts'
 import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
@@ -144,7 +148,7 @@ export class Node {
   ): Answer | PendingAnswer | Rejection {
     const state = this.#findRule(request)
     if ('type' in state) return state
-    const rejection = this.#validateCheck(state, request)
+    const rejection = validateCheck(request, state.costMax)
     if (rejection !== undefined) return rejection
     const { key, timeoutMs } = request
     const deadline =
@@ -157,7 +161,7 @@ export class Node {
   /** Returns the rejection that `check` would return. Decides and counts nothing. */
   validate(request: BackendCheck): Rejection | undefined {
     const state = this.#findRule(request)
-    return 'type' in state ? state : this.#validateCheck(state, request)
+    return 'type' in state ? state : validateCheck(request, state.costMax)
   }
 
   /** Undefined if this node is alone, or would reject the check. */
@@ -205,10 +209,6 @@ export class Node {
     if (state === undefined) return this.limiter.unknownRuleRejection(rule)
     if (limits === undefined) return state
     return this.limiter.ruleWithLimits(rule, limits) ?? tooManyLimitsRejection(rule)
-  }
-
-  #validateCheck(state: RuleState, request: BackendCheck): Rejection | undefined {
-    return state.validate(request, state.isLocalMode ? this.replica.localModeSync.deciderCount : 1)
   }
 
   // 2. This node answers the check or forwards it.
@@ -259,9 +259,8 @@ export class Node {
     const inRegion = state.rule.regions && this.#decideInRegion(check)
     if (inRegion !== undefined) return inRegion
 
-    // This node decides its own keys, and in local mode all keys.
-    const mayDecideHere = owner === this.#id || this.#isDecidedByAll(check, needsOwner)
-    if (mayDecideHere && this.replica.canDecide(nowMs, key.hi) && placement.members.length > 0) {
+    const isOwner = owner === this.#id && placement.members.length > 0
+    if (isOwner && this.replica.canDecide(nowMs, key.hi)) {
       return this.#decideHere(check, 'owner')
     }
 
@@ -293,15 +292,6 @@ export class Node {
     if (!isForAllotment) return this.#decideHere(check, inRegionBy(this.#id, check))
     const decision = this.allotments.decide(state, key, cost, nowMs)
     return decision && this.#answerBuilder.build(check, decision, 'region', nowMs)
-  }
-
-  /**
-   * Whether the rule is in local mode, where each node decides. A reset is for the owner alone: a
-   * second node would also give back the tokens that were admitted after the first reset.
-   */
-  #isDecidedByAll({ action, state, askedMs }: CountedCheck, needsOwner = false): boolean {
-    if (action === 'reset' || (needsOwner && action !== 'check')) return false
-    return state.localModePeers(this.replica.localModeSync, askedMs) !== undefined
   }
 
   #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
@@ -416,7 +406,7 @@ export class Node {
    * Replaces the rules; see `Limiter.changeRules`. Pending checks are answered by the old rules.
    */
   changeRules(rules: readonly Rule[], nowMs: number): void {
-    if (this.limiter.changeRules(rules, nowMs)) this.replica.localModeSync.onRulesChanged(nowMs)
+    this.limiter.changeRules(rules, nowMs)
     this.#remoteDecisions.clear(nowMs)
     this.allotments.onRulesChanged()
     this.overshoot.onRulesChanged()

@@ -247,7 +247,7 @@ export class RuleBook {
       ({ rule: name, key, limits, expiresMs }) => {
         const rule = this.#entries.get(name)?.rule
         if (rule === undefined) return []
-        if (!isTiered(rule.limits) && !rule.local && !areTooLongForName(name, limits)) return []
+        if (!isTiered(rule.limits) && !areTooLongForName(name, limits)) return []
         const isExact = !isPattern(key)
         return [{ rule: name, key: canonicalKey(rule, key), isExact, limits, expiresMs }]
       },

@@ -58,8 +58,8 @@ type CoreRules = Map<string, Rule>
 
 /**
  * Adds the counters of all rules, and says which of them counts which keys. The keys of overrides
- * are counted by the counter with the name of the rule. An override has a counter of its own in local
- * mode, and if it has many long limits.
+ * are counted by the counter with the name of the rule. An override has a counter of its own only if
+ * it has many long limits.
  */
 export function createRuleEntries(
   { rules, tiers, overrides }: RulesDefinition,
@@ -81,13 +81,13 @@ export function createRuleEntries(
     const individual = sharedCountings(rule)
     const entries = (overridesOf.get(rule.name) ?? []).map((override): OverrideEntry => {
       const { key, limits, expiresMs } = override
-      const isRule = rule.local || areTooLongForName(rule.name, countedLimits(rule, limits))
+      const isRule = areTooLongForName(rule.name, countedLimits(rule, limits))
       const counting = isRule
         ? add(overrideCounterName(rule.name, key), limits)
         : individual(limits)
       return { override, counting, expiresMs }
     })
-    const runTimeKeys = rule.local ? undefined : runTimeLimits?.keysOf(rule.name)
+    const runTimeKeys = runTimeLimits?.keysOf(rule.name)
     const ofTiers = countings.map(([, one]) => one)
     const acceptsLimits =
       [rule.limitsFromRequest, runTimeKeys].some(isDefined) ||
@@ -147,9 +147,9 @@ export function withOneToken(limits: ZeroQuota): readonly LimitPolicy[] {
   )
 }
 
-/** In local mode, all keys of a counter have the same limits. Per region, a grant would be multiplied. */
-export function acceptsGrants({ local, regions }: RuleDefinition): boolean {
-  return !local && regions !== 'each'
+/** Per region, a grant would be multiplied. */
+export function acceptsGrants({ regions }: RuleDefinition): boolean {
+  return regions !== 'each'
 }
 
 /** The counter of the keys that have the limits of this tier, or of a rule without tiers. */
@@ -168,7 +168,7 @@ function createCanaries(
   runTimeLimits: RunTimeLimits | undefined,
   coreRules: CoreRules,
 ): CountedRule['canaries'] {
-  if (rule.local || runTimeLimits === undefined) return undefined
+  if (runTimeLimits === undefined) return undefined
   const canaries = new Map<string, Canaries>()
   for (const tier of tiers) {
     const changed = runTimeLimits.canaryLimitsOf(
@@ -290,9 +290,8 @@ function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
 /** The settings of who decides keys, for all its counters. */
 function decisionFields(
   rule: RuleDefinition,
-): Pick<Rule, 'leases' | 'local' | 'overshoot' | 'hasNoHeaders' | 'regions'> {
-  const { local, regions } = rule
-  if (local) return { local }
+): Pick<Rule, 'leases' | 'overshoot' | 'hasNoHeaders' | 'regions'> {
+  const { regions } = rule
   const isDivided = regions === 'lease' && !hasDenyActions(rule)
   // Rules with deny actions get no automatic leases, because a blocked or drained key could
   // continue to use one.

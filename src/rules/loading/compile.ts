@@ -112,7 +112,6 @@ function compileRule(
     cost: rule.cost ?? 1,
     ...(overshoot !== undefined && { overshoot }),
     ...(rule.leases !== undefined && { leases: rule.leases }),
-    ...(rule.decided_by === 'local' && { local: true }),
     ...(rule.limits_from_request && { limitsFromRequest: { algorithm: defaults.algorithm } }),
     drainOnDeny: rule.drain_on_deny ?? false,
     ...(block !== undefined && { blockMs: required(parseDuration(block)) }),
@@ -137,11 +136,10 @@ function compileRule(
 
 /**
  * `fair` needs one owner. Rules with regions get `open` in its place, which has the same bound and also
- * gives no key within its limit a share. Local mode has no policy.
+ * gives no key within its limit a share.
  */
 function inheritedPolicy(rule: RuleShape, policy?: OnPartition): OnPartition | undefined {
   if (policy !== 'fair') return policy
-  if (rule.decided_by === 'local') return undefined
   return rule.regions === 'lease' || byReach(rule.limits).perRegion.length > 0 ? 'open' : policy
 }
 

@@ -32,7 +32,6 @@ export const FEATURES = {
   waiting: 'waiting',
   adapt: 'adapt',
   leases: 'leases: true',
-  local: 'decided_by: local',
   regions: 'regions: lease',
   per_region: 'per: region',
   on_partition: 'on_partition',
@@ -78,46 +77,8 @@ const OWNER_DECIDES = 'the owner decides each check of such keys'
 /** `weir rules check`, reloads and the API report these pairs. docs/reference/rules.md lists the errors. */
 export const REFUSALS: readonly Refusal[] = [
   {
-    feature: 'local',
-    others: [
-      'leaky_bucket',
-      'sliding_window',
-      'fixed_window',
-      'first_hit_window',
-      'calendar_window',
-      'concurrency',
-    ],
-    code: 'needs_an_owner',
-    reason: 'only token buckets have a bound for the sum of all nodes',
-    message: (other, rule) => needsOwner(`algorithm ${other} (rule "${rule}")`),
-  },
-  {
-    feature: 'local',
-    others: [
-      'leases',
-      'regions',
-      'per_region',
-      'adapt',
-      'drain',
-      'block',
-      'request_limits',
-      'tiers_together',
-    ],
-    code: 'needs_an_owner',
-    reason: 'they need an owner, and local mode has none',
-    message: needsOwner,
-  },
-  {
-    feature: 'local',
-    others: ['rollouts'],
-    code: 'malformed_value',
-    reason: 'all keys of a local rule need the same limits',
-    message: (_, rule) =>
-      `every node decides the keys of rule ${rule} itself ("decided_by: local"), so all need the same limits: change them for all keys at once`,
-  },
-  {
     feature: 'billing_day',
-    others: ['local', 'leases', 'regions', 'per_region', 'adapt'],
+    others: ['leases', 'regions', 'per_region', 'adapt'],
     code: 'needs_an_owner',
     reason:
       'only the owner of a key knows when its period ends, and a quota that is sold stays whole',
@@ -126,7 +87,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     feature: 'overshoot',
-    others: ['local', 'regions', 'per_region', 'adapt'],
+    others: ['regions', 'per_region', 'adapt'],
     code: 'needs_an_owner',
     reason: 'its bound needs one owner that decides by the written limits',
     message: (other) =>
@@ -152,20 +113,11 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     feature: 'fair',
-    others: ['local', 'regions', 'per_region'],
+    others: ['regions', 'per_region'],
     code: 'needs_an_owner',
     reason: 'one node of each side must see all refusals of a key',
     message: (other) =>
       `on_partition: fair needs one owner that sees all refusals of a key, so it does not work with ${other}: remove one of the two`,
-  },
-  {
-    feature: 'on_partition',
-    others: ['local'],
-    code: 'partition_policy_unused',
-    reason: 'local mode has the same bound in any network',
-    instead: 'in a split, each node has an equal share',
-    message: () =>
-      'the policy for splits has no effect with decided_by: local, where each node has an equal share in a split: remove one of the two',
   },
   {
     feature: 'on_partition',
@@ -295,11 +247,6 @@ export const REFUSALS: readonly Refusal[] = [
     'Envoy refuses by itself and reports only sums',
     'its refusals neither block nor drain, and a block does not reach it',
   ),
-  withQuotas(
-    ['local'],
-    'nodes in local mode do not know the shares of Envoys',
-    'other checks get the whole limit besides',
-  ),
   withQuotas(['overshoot'], 'only the owner knows the shares of Envoys', OWNER_DECIDES),
 ]
 
@@ -308,10 +255,6 @@ function withQuotas(others: readonly Feature[], reason: string, instead: string)
   const message = (other: string, rule: string) =>
     `${other} of rule ${rule} does not work with quotas, because ${reason}: ${instead}`
   return { feature: 'envoy_quotas', others, code: QUOTA_EVENT, reason, instead, message }
-}
-
-function needsOwner(subject: string): string {
-  return `${subject} needs an owner, but decided_by: local has no owner: remove one of the two`
 }
 
 function cannotBeDivided(limit: string): string {

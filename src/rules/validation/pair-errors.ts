@@ -72,7 +72,7 @@ export function findPairWarnings(definition: RulesDefinition, shape: RulesShape)
   })
 }
 
-/** Local mode and rules with only limits per region have no policy to choose, so they get no warning. */
+/** Rules with only limits per region have no policy to choose, so they get no warning. */
 function replacedDefault({ rule, written, path }: RuleInFile, shape: RulesShape): UnlocatedError[] {
   const inheritsFair = written.on_partition === undefined && shape.defaults?.on_partition === 'fair'
   if (!inheritsFair || rule.onPartition !== 'open' || rule.regions === 'each') return []
@@ -150,7 +150,6 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
   // Limits per region behave like `open`.
   const isPolicyInForce = rule.regions === 'each' && written.on_partition === 'open'
   const properties: readonly (readonly [Feature, keyof RuleShape, boolean])[] = [
-    ['local', 'decided_by', rule.local === true],
     ['overshoot', 'overshoot', rule.overshoot !== undefined],
     ['leases', 'leases', rule.leases === true],
     ['regions', 'regions', written.regions === 'lease'],

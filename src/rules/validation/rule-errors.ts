@@ -309,10 +309,6 @@ function validateTableCount(
 ): UnlocatedError[] {
   const overridden = new Set(overrides.map(({ rule }) => rule))
   const tables = rules.reduce((sum, [, rule]) => {
-    if (rule.decided_by === 'local') {
-      const own = overrides.filter((override) => override.rule === rule.name)
-      return sum + own.length + (rule.tier === undefined ? 1 : tiers)
-    }
     if (rule.tier === undefined) return sum + (hasLimitPerRegion(rule) ? 2 : 1)
     if (rule.tiers_count === 'together') return sum + 1
     const hasIndividualLimits = overridden.has(rule.name) || rule.limits_from_request === true

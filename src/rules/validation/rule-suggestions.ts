@@ -71,8 +71,7 @@ function suggestTwoRules(
  */
 function suggestPartitionPolicy(definition: RulesDefinition): UnlocatedError[] {
   const index = definition.rules.findIndex((rule) => {
-    const hasOneOwner =
-      rule.local !== true && rule.regions === undefined && rule.regionLimits === undefined
+    const hasOneOwner = rule.regions === undefined && rule.regionLimits === undefined
     const isLimited = limitSetsOf(rule, definition).some((limits) => typeof limits !== 'string')
     return rule.onPartition === undefined && hasOneOwner && isLimited && rule.mode !== 'off'
   })

@@ -40,14 +40,6 @@ const RegionsSchema = Type.Enum(['owner', 'lease'], {
   default: 'owner',
 })
 
-const DecidedBySchema = Type.Enum(['owner', 'local'], {
-  type: 'string',
-  title: 'one of owner and local',
-  description:
-    'Who decides checks. owner (the default): the owner of the key, to which other nodes forward checks. local: every node itself, without forwarding.',
-  default: 'owner',
-})
-
 const OvershootSchema = Type.Unsafe<number | string>({
   type: ['integer', 'string'],
   title: `a share of the burst from 0% to 100% such as 25%, a whole number of tokens from 0 to ${COST_MAX}, or tokens for each node such as 1/node`,
@@ -324,7 +316,6 @@ function ruleSchema<L extends TSchema>(limits: L) {
       overshoot: Type.Optional(OvershootSchema),
       leases: Type.Optional(LeasesSchema),
       regions: Type.Optional(RegionsSchema),
-      decided_by: Type.Optional(DecidedBySchema),
       drain_on_deny: Type.Optional(
         Type.Boolean({
           title: 'true or false',

@@ -173,7 +173,7 @@ export class CarriedUse {
       if (isBeside && !copy.counter.isPerRegion) return []
       // Beside permits, a refund returns no tokens.
       if (!isReset && (counter.hasPermits || limits.some(isPermit))) return []
-      return { rule: counter.nameWithLimits(), key, cost, ageMs, needsOwner: true }
+      return { rule: counter.nameWithLimits(), key, cost, ageMs }
     })
   }
 

@@ -1,12 +1,6 @@
 import type { RuleState } from '../../core/limiter/tables/rule-state.ts'
 import type { Node } from '../../core/node/node.ts'
-import {
-  isTierCounter,
-  overrideCounterName,
-  regionCounterName,
-  ruleNameOf,
-} from '../../rules/book/counter-name.ts'
-import { isPattern } from '../../rules/book/override-table.ts'
+import { isTierCounter, regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { countsTiersApart, type RuleDefinition } from '../../rules/definition.ts'
 import { countersOf, type IdleCounters } from './idle-counters.ts'
@@ -44,7 +38,6 @@ export function findFormerCounters(
   const formers = new Map<string, readonly FormerCounter[]>()
   for (const rule of book.definitions) {
     const counters = byRule.get(rule.name) ?? []
-    const lasting = lastingOverrides(book, rule)
     const isRearranged = rearranged.has(rule.name)
     // The counter of a rule keeps its name when it begins or ends to count per region.
     const usesRegions = replica.regions.own !== undefined || counters.some((one) => one.isPerRegion)
@@ -54,7 +47,7 @@ export function findFormerCounters(
       const isBesideTiers = countsRequestsApart(rule) && isTierCounter(target.rule.name)
       const isBesideOthers = isBesideTiers || target.rule.name === regionCounterName(rule.name)
       const sources = counters
-        .filter((one) => one !== target && !lasting.has(one.rule.name))
+        .filter((one) => one !== target)
         .filter((one) => mayPrecede(one, target, rule, isRearranged))
         .concat(rehashed ?? [])
         // The counts for all regions do not say in which region a token was used.
@@ -102,12 +95,4 @@ function mayPrecede(
   const [from, to, ofRegion] = [source.rule.name, target.rule.name, regionCounterName(rule.name)]
   if (isTierCounter(from) && isTierCounter(to)) return false
   return source.rule.isIdle || (from !== ofRegion && (to !== ofRegion || isRearranged))
-}
-
-/** In local mode, the counters of overrides that have a single key, which cannot leave them. */
-function lastingOverrides({ definition }: RuleBook, { name, local }: RuleDefinition): Set<string> {
-  const lasting = (local ? definition.overrides : []).filter(({ rule, key, expiresMs }) => {
-    return rule === name && expiresMs === undefined && !isPattern(key)
-  })
-  return new Set(lasting.map(({ key }) => overrideCounterName(name, key)))
 }

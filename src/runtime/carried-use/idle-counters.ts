@@ -96,7 +96,6 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
     book.coreRules.find((one) => ruleNameOf(one.name) === rule.name) ?? {}
   const placeholder: Rule = { name, limits, hasUnknownLimits: true }
   const {
-    local: _local,
     overshoot: _overshoot,
     hasNoHeaders: _hasNoHeaders,
     tierLimits: _tierLimits,
@@ -107,9 +106,7 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
   const idle = { ...former, leases: false, isIdle: true } as const
   // Counting per region determines the hashes of the keys.
   const isPerRegion = regions === 'each' || name === regionCounterName(rule.name)
-  if (isPerRegion) return { ...idle, regions: 'each' }
-  // It answers for keys that have no tier yet, and does so like the tiers.
-  return rule.local ? { ...idle, local: true } : idle
+  return isPerRegion ? { ...idle, regions: 'each' } : idle
 }
 
 /** Only what the counts need: their limits, and the hashes of their keys. */

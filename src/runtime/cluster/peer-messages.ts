@@ -28,7 +28,7 @@ export class PeerMessages {
   readonly #encoder: MessageEncoder
   readonly #dependencies: PeerMessagesDependencies
   /** Peers that have sent messages which this release does not know. */
-  readonly #newerPeers = new Set<NodeId>()
+  readonly #peersOfOtherReleases = new Set<NodeId>()
 
   constructor(dependencies: PeerMessagesDependencies) {
     this.#encoder = new MessageEncoder(dependencies.self)
@@ -66,7 +66,7 @@ export class PeerMessages {
     const { transport, metrics, log } = this.#dependencies
     metrics.countMalformedFrame(reason)
     if (reason === 'version') {
-      this.#logNewerPeer(peer)
+      this.#logOtherRelease(peer)
       return
     }
     log.warn({ event: 'frame_malformed', peer, reason })
@@ -77,17 +77,17 @@ export class PeerMessages {
   }
 
   forget(peer: NodeId): void {
-    this.#newerPeers.delete(peer)
+    this.#peersOfOtherReleases.delete(peer)
     forgetInterned(peer)
   }
 
-  /** A later release may send further messages. This is no fault, and is logged once per peer. */
-  #logNewerPeer(peer: NodeId): void {
-    if (this.#newerPeers.has(peer)) return
-    this.#newerPeers.add(peer)
+  /** Another release may send other messages. This is no fault, and is logged once per peer. */
+  #logOtherRelease(peer: NodeId): void {
+    if (this.#peersOfOtherReleases.has(peer)) return
+    this.#peersOfOtherReleases.add(peer)
     this.#dependencies.log.info(
       { event: 'frame_malformed', peer, reason: 'version' },
-      'this peer runs a later release: messages that this release does not know are ignored',
+      'this peer runs another release: messages that this release does not know are ignored',
     )
   }
 }

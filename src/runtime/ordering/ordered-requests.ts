@@ -114,10 +114,6 @@ export class OrderedRequests {
     yield* turn.waitUntilFirst()
     const result = this.#send(action, request)
     if ('code' in result) return result
-    // In local mode, checks do not follow a reset to the owner. So they wait for the counts in its reply.
-    const isLocalReset =
-      action === 'reset' && this.#host.core.limiter.rule(request.rule)?.isLocalMode
-    if (isLocalReset && result instanceof Promise) yield result
     if (action !== 'refund' || this.#carriedUse.checkWithoutTier(request) === undefined)
       return result
     // The use is still in a former counter. A check with cost 0 fetches it, now without the refunded part.

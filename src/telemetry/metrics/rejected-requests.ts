@@ -13,7 +13,7 @@ import type { RecentAnswers } from './recent-answers.ts'
 export type ShedReason = 'lag' | 'connections'
 export type AuthFailure = TokenError
 /** Reasons why counts of a peer are not merged. */
-type UnmergedReason = Exclude<keyof MergeResult, 'raised' | 'futureMs' | 'dropped'>
+type UnmergedReason = Exclude<keyof MergeResult, 'raised' | 'dropped'>
 
 const SHED_REASONS = labelValues<ShedReason>({ lag: true, connections: true })
 const PRIORITY_LABELS = labelValues<Priority>({ low: true, normal: true, high: true })

@@ -252,14 +252,8 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   ['cost_above_burst', rule(`${ONE}\n    cost: 2`), `${AT}:5:11`, ': lower the cost, or raise'],
   [
     'needs_an_owner',
-    rule(`${ONE}\n    decided_by: local\n    block: 5m`),
+    rule(`${ONE}\n    overshoot: 1\n    regions: lease`),
     `${AT}:6:5`,
-    ': remove one of the two',
-  ],
-  [
-    'needs_an_owner',
-    limit('{ rate: 5/day }]\n    decided_by: local #'),
-    `${AT}:4:14`,
     ': remove one of the two',
   ],
   ['template_malformed', rule(`${ONE}\n    key: "{ip"`), `${AT}:5:10`, ': write "}" after'],
@@ -388,7 +382,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   ],
   [
     'partition_policy_unused',
-    rule(`${ONE}\n    on_partition: closed\n    decided_by: local`),
+    limit('{ rate: 5/s, per: region }]\n    on_partition: closed #'),
     `${AT}:5:19`,
     ': remove one of the two',
   ],

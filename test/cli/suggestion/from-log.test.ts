@@ -85,11 +85,6 @@ test('a key with an override does not raise the limit of the others', async () =
   expect(lines.at(-1)).toContain('Left out: 90 requests have an override')
 })
 
-test('a rule in local mode gets a command without a rollout', async () => {
-  const lines = await suggest({ decided_by: 'local', limits: [{ rate: '5/m' }] }, requests(7))
-  expect(commandsIn(lines)).toEqual(['limits set --rule api --limits 7/m'])
-})
-
 test('lines and requests that are left out are reported, as by a replay', async () => {
   const rule = { key: '{query.user}', limits: [{ rate: '5/m' }] }
   const lines = await suggest(

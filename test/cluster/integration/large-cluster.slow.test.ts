@@ -194,19 +194,6 @@ test('nodes report that copies may be lost while three members are missing', () 
   cluster.until(() => lost() === 0, 3_000)
 })
 
-test('owners decide the first rule in local mode until all 14 nodes have all keys', () => {
-  let isCongested = false
-  const cluster = usedCluster({ nodes: 14, isCongested: () => isCongested })
-  isCongested = true
-  for (const id of cluster.ids)
-    cluster.node(id).changeRules([{ ...DEMO, local: true }, SLOW], cluster.nowMs)
-  cluster.advance(3_000)
-  expect(cluster.check(n1, { key: cluster.keyOwnedBy(n2) }).allowed).toBe(true)
-  isCongested = false
-  const status = () => cluster.node(n1).replica.localModeSync.status(cluster.nowMs)
-  cluster.until(() => status()?.type === 'synced', 5_000)
-})
-
 describe('the counts of nodes that leave', () => {
   test('are awaited for as long as the links are congested', () => {
     let isCongested = false

@@ -11,8 +11,8 @@ const START_MS = 1_000_000
 const SETTLE_MS = 500
 const hashes = Array.from({ length: 200 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 0)
 
-function nodeOf(members: number, configured: CopiesWanted = 'auto', hasLocalMode = () => false) {
-  const mode = new ClusterMode({ copies: configured, hasLocalMode })
+function nodeOf(members: number, configured: CopiesWanted = 'auto', hasRegions = false) {
+  const mode = new ClusterMode({ copies: configured, hasRegions })
   const membership = new Membership(memberRecord('n1', 'active'), 500, START_MS, { mode })
   const replicaSets = new ReplicaSets(membership, SETTLE_MS)
   const setMember = (name: string, state: MemberState, nowMs = START_MS) => {
@@ -27,10 +27,10 @@ function nodeOf(members: number, configured: CopiesWanted = 'auto', hasLocalMode
 
 describe('partial replication', () => {
   it.each([
-    { hasLocalMode: false, fullMax: 8, fullAtOnce: 6 },
-    { hasLocalMode: true, fullMax: 16, fullAtOnce: 12 },
+    { hasRegions: false, fullMax: 8, fullAtOnce: 6 },
+    { hasRegions: true, fullMax: 16, fullAtOnce: 12 },
   ])('starts above $fullMax members, and ends at once with $fullAtOnce', (sizes) => {
-    const nodeWith = (members: number) => nodeOf(members, 'auto', () => sizes.hasLocalMode)
+    const nodeWith = (members: number) => nodeOf(members, 'auto', sizes.hasRegions)
     expect(nodeWith(sizes.fullMax).membership.mode.isPartial).toBe(false)
     const { membership, setMember } = nodeWith(sizes.fullMax + 1)
     for (let members = sizes.fullMax + 1; members > sizes.fullAtOnce; members--) {
@@ -49,15 +49,6 @@ describe('partial replication', () => {
       return membership.mode.isPartial
     })
     expect(modes).toEqual([true, false])
-  })
-
-  it('ends when 16 nodes get their first rule in local mode', () => {
-    let hasLocalMode = false
-    const { membership } = nodeOf(16, 'auto', () => hasLocalMode)
-    expect(membership.mode.isPartial).toBe(true)
-    hasLocalMode = true
-    membership.updateMode(START_MS + 10)
-    expect(membership.mode.isPartial).toBe(false)
   })
 
   it('can be disabled, or start above a fixed number', () => {

@@ -273,13 +273,6 @@ const largest: readonly Message[] = [
     gossipIntervalMs: INTEGER_MAX,
     fanout: INTEGER_MAX,
   },
-  {
-    type: 'local-sync',
-    sequence: INTEGER_MAX,
-    acknowledgedSequence: INTEGER_MAX,
-    syncState: 'bounded',
-    counts: counts(),
-  },
   { type: 'entry-writes', sequence: INTEGER_MAX, writes: fullFrame(largeWrite) },
   { type: 'entry-range', prefix: 'abc', isLast: false, writes: fullFrame(smallWrite) },
   {

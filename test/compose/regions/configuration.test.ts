@@ -17,7 +17,6 @@ test.each([
     { rules: [PLAIN], overrides: [{ rule: 'api', key: 'a', limits: EACH }] },
     /overrides.*per/,
   ],
-  ['in local mode', { rules: [{ ...BOTH, decided_by: 'local' }] }, /per: region needs an owner/],
   [
     'with a name of 64 bytes',
     { rules: [{ ...BOTH, name: 'a'.repeat(64) }] },

@@ -120,15 +120,6 @@ test('use under other limits of the rule counts', async () => {
   expect(await cluster.remaining(KEYS, API)).toEqual([400 - 105])
 })
 
-test('each node that decides in local mode counts restored use', async () => {
-  const rules = quotaRules({ limits: [{ rate: '1/d', burst: 1_000 }], decided_by: 'local' })
-  const cluster = await DisklessCluster.start(1, { rules })
-  await loseAndRestore(cluster)
-  await cluster.pause(1_000)
-  for (const { status } of cluster.nodes)
-    expect(status.inspect('api', KEYS[0] as string)).toMatchObject({ limits: [{ level: 105 }] })
-})
-
 const BILLING = { rules: quotaRules({ billing_day: '{descriptor.since}' }) }
 
 async function usageOf(cluster: DisklessCluster, check = API) {

@@ -22,7 +22,6 @@ const BOOK = parseRulesValue({
   rules: [
     { name: 'per-user', limits: [{ rate: '5/m' }] },
     { name: 'per-host', key: '{host}', limits: [{ rate: '5/m' }] },
-    { name: 'everywhere', limits: [{ rate: '30/m' }], decided_by: 'local' },
   ],
   overrides: [{ rule: 'per-user', key: 'known', limits: [{ rate: '7/m' }] }],
 })
@@ -118,7 +117,6 @@ describe('if only hashes of keys are stored', () => {
     const needingText = [
       { ...ACME, key: 'team-*' },
       { ...ACME, key: '10.0.0.0/8' },
-      { ...ACME, rule: 'everywhere' },
     ]
     for (const value of needingText) await expect(set(value)).rejects.toThrow('needs the text')
   })

@@ -13,7 +13,6 @@ const RULES = {
     { name: 'per-user', limits: [{ rate: '5/m' }] },
     { name: 'by-plan', tier: '{descriptor.plan}', tier_default: 'free' },
     { name: 'per-host', key: '{host}', limits: [{ rate: '5/m' }] },
-    { name: 'everywhere', limits: [{ rate: '30/m' }], decided_by: 'local' },
   ],
   overrides: [
     { rule: 'per-user', key: 'known', limits: [{ rate: '7/m' }] },
@@ -67,14 +66,12 @@ describe('limits that are set at run time apply', () => {
     expect(limitOf('per-user', 'known')).toBe(7)
   })
 
-  test('to patterns and networks, and to keys that every node decides', async () => {
+  test('to patterns and networks', async () => {
     const { set, limitOf } = world()
     await set({ rule: 'per-user', key: 'team-*', limits: [{ rate: '80/m' }] })
     await set({ rule: 'per-user', key: '10.0.0.0/8', limits: [{ rate: '81/m' }] })
-    await set({ rule: 'everywhere', key: 'acme', limits: [{ rate: '82/m' }] })
     expect(limitOf('per-user', 'team-a')).toBe(80)
     expect(limitOf('per-user', '10.1.2.3')).toBe(81)
-    expect(limitOf('everywhere', 'acme')).toBe(82)
   })
 
   test('to a rule, a tier and a new rule, and to the keys of the new rule', async () => {

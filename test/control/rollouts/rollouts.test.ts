@@ -14,7 +14,6 @@ const RULES = {
   rules: [
     { name: 'per-user', limits: [{ rate: '50/m' }] },
     { name: 'by-plan', tier: '{descriptor.plan}', tier_default: 'free' },
-    { name: 'everywhere', limits: [{ rate: '30/m' }], decided_by: 'local' },
   ],
   overrides: [{ rule: 'per-user', key: 'vip-*', limits: [{ rate: '70/m' }] }],
 }
@@ -213,10 +212,6 @@ describe('a rollout is refused', () => {
       /^only the limits of a rule or tier can be rolled out/,
     ],
     [{ name: 'new', limits: [{ rate: '1/s' }] }, /^only the limits of a rule or tier/],
-    [
-      { rule: 'everywhere', limits: 'unlimited' },
-      /^every node decides the keys of rule everywhere/,
-    ],
     [
       { rule: 'per-usr', limits: 'unlimited', observe: '1 week' },
       'observe must be a time from 1s to 30d, such as "30m", not "1 week"; rule "per-usr" is not defined (did you mean "per-user"?)',

@@ -58,7 +58,6 @@ test.for(['reset', 'refund'] as const)(
     for (const algorithm of BUCKET_AND_WINDOWS) {
       const state = stateOf(limiterOf([ruleOf(perSecond(algorithm))]))
       const share = {
-        localModePeers: undefined,
         allMembersReachable: true,
         limit: UNPARTITIONED,
         isRecent: false,

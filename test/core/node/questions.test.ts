@@ -95,7 +95,6 @@ const TWO_LIMITS = [bucket(200, 1_000), bucket(300, 3_600_000)]
 test.for([
   ['leases', { leases: true }, 100, 'lease'],
   ['a lowered limit', {}, 30, 'owner'],
-  ['local mode', { local: true }, 100, 'local'],
 ] as const)('with %s, the tokens that a question reports can be taken', (row) => {
   const [, more, percent, decidedBy] = row
   const { cluster, check } = clusterWith(3, { limits: TWO_LIMITS, ...more }, percent)

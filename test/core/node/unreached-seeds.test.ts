@@ -27,7 +27,6 @@ const answerOf = (node: Node) => node.check({ rule: 'rule', key: 'a', cost: 1 },
 describe('a node that has reached none of its seeds', () => {
   test.each<[string, Partial<Rule>]>([
     ['an owner', {}],
-    ['local mode', { local: true }],
     ['a limit for each region', { regions: 'each' }],
   ])('says that others may admit the limit again: %s', (_, changes) => {
     expect(answerOf(startAlone({}, { ...RULE, ...changes }))).toMatchObject({

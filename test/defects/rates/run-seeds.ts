@@ -53,7 +53,7 @@ function ownerChanges(onChange: () => void): Oracle {
     invariant: 0,
     name: 'owner changes',
     watch({ world, experiment }) {
-      const owned = experiment.rules.filter(({ local, regions }) => !local && regions !== 'lease')
+      const owned = experiment.rules.filter(({ regions }) => regions !== 'lease')
       const firstOwners = new Map<string, string>()
       return {
         onAdmission({ node, rule, key, lease }) {

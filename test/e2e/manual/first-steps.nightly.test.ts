@@ -39,7 +39,7 @@ test.each([
   ['a calendar', 3, '{ name: a, limits: [{ rate: 9/month }] }'],
   ['leases', 3, '{ name: a, limits: [{ rate: 100/m }], leases: true }'],
   ['a fast limit', 1, '{ name: a, limits: [{ rate: 1000/s }] }'],
-  ['no limit to show', 0, '{ name: a, limits: [{ rate: 90/m }], decided_by: local }'],
+  ['no limit to show', 0, '{ name: a, limits: [{ rate: 90/m }], mode: shadow }'],
 ])('the printed commands have the printed answers for rules with %s', async (_, answers, rule) => {
   const rules = join(folder, 'rules.yaml')
   writeFileSync(rules, `version: 1\n${rule.includes('tier') ? TIERS : ''}\nrules: [${rule}]\n`)

@@ -22,8 +22,6 @@ const RULES = {
   'gains-apart': ['none', 'apart'],
   'gains-together': ['none', 'together'],
   'apart-together': ['apart', 'together'],
-  local: ['none'],
-  'local-apart': ['none', 'apart'],
 } as const satisfies Record<string, readonly TiersCount[]>
 type RuleKind = keyof typeof RULES
 
@@ -37,12 +35,12 @@ export interface Choices {
   readonly mistakes: readonly boolean[]
 }
 
-/** Above this size, local mode has owners. */
-const FULL_COPIES_NODES_MAX = 16
+/** Sequences in larger clusters take long, so they have fewer steps. */
+const QUICK_NODES_MAX = 16
 export const SMALL_CLUSTERS = [1, 2, 2, 3, 3, 3, 3, 3, 4, 5]
 
 export const ALL_CHOICES: Choices = {
-  rules: [...(Object.keys(RULES) as RuleKind[]), 'apart'],
+  rules: [...(Object.keys(RULES) as RuleKind[]), 'plain', 'gains-apart', 'apart'],
   arrivals: [...ARRIVALS, 'node-by-node', 'run-time'],
   algorithms: Object.keys(ALGORITHMS) as Algorithm[],
   nodes: [...Array.from({ length: 8 }, () => SMALL_CLUSTERS).flat(), 18],
@@ -78,15 +76,12 @@ class Draw {
   }
 
   sequence(): Sequence {
-    const isLarge = this.#nodes > FULL_COPIES_NODES_MAX
+    const isLarge = this.#nodes > QUICK_NODES_MAX
     const forAllKeys = (action: Request['action']) =>
       this.#keys.map((key) => ({ ...this.#request(key), action, cost: this.#cost() }))
-    const ownerless = this.#choices.algorithms.filter((one) => one === 'token-bucket')
-    const isLocal = this.#kind.startsWith('local') && !isLarge && ownerless.length > 0
     const drawn = {
       nodes: this.#nodes,
-      algorithm: this.#oneOf(isLocal ? ownerless : this.#choices.algorithms),
-      isLocal,
+      algorithm: this.#oneOf(this.#choices.algorithms),
       mayExceed: this.#mayExceed,
       tiers: this.#tiers,
       limits: { free: this.#oneOf(LIMITS), pro: this.#oneOf(LIMITS) },

@@ -26,13 +26,12 @@ export class Operator {
     this.#rest = script
   }
 
-  rulesOf({ tiers, isLocal, isMissing, file }: Settings): object {
+  rulesOf({ tiers, isMissing, file }: Settings): object {
     const [free, pro] = [file.ofTiers.free, file.ofTiers.pro].map((limit) =>
       this.#limits(limit as number),
     )
     const rule = {
       name: isMissing ? 'renamed' : 'main',
-      ...(isLocal && { decided_by: 'local' }),
       ...(this.#hasBillingDay && { billing_day: '{descriptor.since}' }),
       ...(tiers === 'none' ? free : { tier: '{descriptor.plan}', tier_default: 'free' }),
       ...(tiers === 'together' && { tiers_count: tiers }),

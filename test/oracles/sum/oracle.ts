@@ -67,10 +67,7 @@ class Oracle {
     const limits = [...new Set(inForce.map((settings) => limitOf(settings, request)))]
     const before = this.#sumOf(request)
     const action = request.action === 'refund' ? 'refund' : 'check'
-    // In local mode, a key that a node does not know shows the limit, and an unused one the quota.
-    const endsUnused = action === 'refund' ? request.cost >= before : before + request.cost === 0
-    if (endsUnused && this.#settings.isLocal) return []
-    let cost = Math.min(request.cost, ...limits.map((limit) => this.#quotaOf(limit)))
+    let cost = Math.min(request.cost, ...limits)
     const allowed = action === 'refund' || before + cost <= Math.max(...limits)
     if (action === 'check' && allowed)
       cost = Math.min(cost, this.#leastLimit(request, inForce) - before)
@@ -79,11 +76,7 @@ class Oracle {
     const sum = action === 'refund' ? Math.max(0, before - cost) : before + (allowed ? cost : 0)
     this.#sums.set(key, sum)
     const limit = limits[0] as number
-    const { isLocal } = this.#settings
-    const shownMax = this.#quotaOf(limit) - (isLocal ? Math.max(0, sum - before) : 0)
-    const values = (isLocal ? [limit] : limits).map((one) =>
-      Math.min(Math.max(0, one - sum), shownMax),
-    )
+    const values = limits.map((one) => Math.min(Math.max(0, one - sum), limit))
     const node = request.node % this.#nodes
     return [{ action, key, tier, cost, node, allowed, sum, limit, remaining: [...new Set(values)] }]
   }
@@ -151,11 +144,6 @@ class Oracle {
     return Math.min(
       ...inForce.flatMap((settings) => askers.map((asker) => limitOf(settings, asker))),
     )
-  }
-
-  /** In local mode, a node admits and shows at most its part of the limit at a time. */
-  #quotaOf(limit: number): number {
-    return this.#settings.isLocal ? Math.floor(limit / this.#nodes) : limit
   }
 
   #sumOf({ key }: Asker): number {

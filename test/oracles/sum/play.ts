@@ -4,15 +4,11 @@ import { describe } from '../../pairs/ledger/sequence.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { Operator } from './operator.ts'
 import { type Action, type Question, scriptOf } from './oracle.ts'
-import { RESTARTS, type Sequence } from './sequence.ts'
+import type { Sequence } from './sequence.ts'
 import { firstSettings } from './settings.ts'
 
 /** "From the `cache`, it is that of the refusal, up to half a second ago." */
 const CACHE_MS = 510
-/** In local mode, "nodes inform each other within 50 ms", and then reply. */
-const LOCAL_MS = 150
-/** In local mode, a new node "refuses checks until all members were connected once". */
-const CONNECT_MS = 1_500
 /** All sequences run on 15 January 2027. */
 const BILLING_DAY = '2026-05-20T09:30:00Z'
 const RENEWALS = { calendar: '2027-02-01T00:00:00.000Z', billingDay: '2027-01-20T09:30:00.000Z' }
@@ -28,13 +24,10 @@ export async function play(sequence: Sequence, seed: number): Promise<Result> {
   const wrong: string[] = []
   const asked: Question[] = []
   let played = 0
-  let isNew = true
   try {
     for (const actions of script) {
       played += 1
       for (const action of actions) {
-        if (sequence.isLocal) await cluster.pause(isNew ? CONNECT_MS : LOCAL_MS)
-        isNew = action.action === 'deliver' && RESTARTS.includes(action.arrival)
         lines.push(`${String(Date.now() - startMs).padStart(6)} ms  ${describeAction(action)}`)
         if (action.action === 'deliver') await operator.deliver(cluster, action)
         else if (action.action === 'expire') await operator.expire(cluster, action.expiry)
@@ -95,7 +88,7 @@ function expectUsage(
     throw new Error(`renews: ${renews}, expected ${renewal}`)
 }
 
-/** Whether only one answer is right, and no quota of local mode hides the sum. */
+/** Whether only one answer is right. */
 function showsSum({ limit, remaining, sum }: Question): boolean {
   return remaining.every((left) => left === Math.max(0, limit - sum))
 }

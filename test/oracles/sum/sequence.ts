@@ -67,7 +67,6 @@ export type Step = Request | Change | Mistake | { readonly action: 'expire' }
 export interface Sequence {
   readonly nodes: number
   readonly algorithm: Algorithm
-  readonly isLocal: boolean
   /** Whether months begin on a day that each request contains. */
   readonly hasBillingDay: boolean
   /**

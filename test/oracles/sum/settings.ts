@@ -17,7 +17,6 @@ interface Source {
 /** All that an operator has configured. */
 export interface Settings {
   readonly tiers: TiersCount
-  readonly isLocal: boolean
   /** The file has the rule under another name. */
   readonly isMissing?: boolean
   readonly file: Source
@@ -28,9 +27,9 @@ export interface Settings {
 
 export type Asker = Pick<Request, 'key' | 'tier'>
 
-export function firstSettings({ tiers, isLocal, limits }: Sequence): Settings {
+export function firstSettings({ tiers, limits }: Sequence): Settings {
   const runTime = { ofTiers: {}, ofKeys: new Map() }
-  return { tiers, isLocal, file: { ...runTime, ofTiers: limits }, runTime, expiries: 0 }
+  return { tiers, file: { ...runTime, ofTiers: limits }, runTime, expiries: 0 }
 }
 
 /** Undefined if the edit is not possible. */
@@ -79,7 +78,7 @@ export function limitOf(settings: Settings, asker: Asker): number {
 /** Whether the manual says that the key counts in another place after the change. */
 export function isMoved(before: Settings, after: Settings, asker: Asker): boolean {
   const placeOf = (settings: Settings) => {
-    if (ownLimitOf(settings, asker) !== undefined) return settings.isLocal ? 'override' : 'rule'
+    if (ownLimitOf(settings, asker) !== undefined) return 'rule'
     return settings.tiers === 'apart' ? 'tier' : 'rule'
   }
   return placeOf(before) !== placeOf(after)

@@ -19,7 +19,6 @@ function simplify(sequence: Sequence): readonly Sequence[] {
   const { steps } = sequence
   return [
     ...[1, 2, 3].filter((nodes) => nodes < sequence.nodes).map((nodes) => ({ ...sequence, nodes })),
-    ...(sequence.isLocal ? [{ ...sequence, isLocal: false }] : []),
     ...(sequence.hasBillingDay ? [{ ...sequence, hasBillingDay: false }] : []),
     ...steps.flatMap((step, at) =>
       simplerSteps(step).map((one) => ({ ...sequence, steps: steps.with(at, one) })),

@@ -49,7 +49,6 @@ const EXCLUSIVE: readonly Feature[] = [
   'leases',
   'regions',
   'envoy_quotas',
-  'local',
 ]
 
 export function hasOvershoot(seed: number): boolean {
@@ -172,7 +171,6 @@ class Draw {
     ],
     overshoot: () => [...this.#relief(), ...this.#smallChecks()],
     leases: () => this.#series(8, 5),
-    local: () => this.#series(8, this.#oneOf([0, 5])).slice(0, 1),
     regions: () => this.#series(3, 200),
     on_partition: () => [{ ...this.#request(), cut: this.#node() }],
     fair: () => [this.#cutOffCheck(), ...this.#anyEpisode(), this.#cutOffCheck()],
@@ -207,20 +205,18 @@ class Draw {
   #heldChecks(): readonly Step[] {
     const node = this.#node()
     const isJoint = this.#features.has('shadow') || this.#isJoint()
-    // In local mode a check costs at most a third of the fast limit.
-    const costs = this.#features.has('local') ? [10, 10, 10, 10, 10, 10] : [25, 15]
     const { free } = this.file.limits
     const paced = this.#limitsOfRule(free, true)
     return [
       { action: 'file', limits: paced },
       ...this.#relief(),
-      ...costs.map((cost): Step => ({ action: 'check', cost, node, isJoint, isHeld: true })),
+      ...[25, 15].map((cost): Step => ({ action: 'check', cost, node, isJoint, isHeld: true })),
       ...(this.#features.has('leases') ? [{ action: 'file', limits: free } as const] : []),
     ]
   }
 
   #toggles(): readonly Step[] {
-    const names = ['mode', 'leases', 'regions', 'decided_by', 'overshoot'] as const
+    const names = ['mode', 'leases', 'regions', 'overshoot'] as const
     const property = this.#oneOf([
       ...names.filter((name) => name in this.file.properties),
       undefined,
@@ -236,10 +232,8 @@ class Draw {
 
   /** All nodes are asked in turn, because the owner of the key is not known. */
   #series(times: number, gapMs: number): readonly Step[] {
-    const isSpread = this.#features.has('local') && this.#oneIn(2)
     return shuffle(this.#random, [0, 1, 2]).map((node) => {
-      const cost = isSpread ? this.#cost() : 1
-      return { action: 'series', node, cost, times, gapMs, isSpread, isJoint: this.#isJoint() }
+      return { action: 'series', node, cost: 1, times, gapMs, isJoint: this.#isJoint() }
     })
   }
 

@@ -34,7 +34,6 @@ export const PROPERTIES: Partial<Record<Feature, Properties>> = {
   adapt: { adapt: { down_to: `${100 * LOWERED_SHARE}%`, when: { errors: '5%' } } },
   overshoot: { overshoot: OVERSHOOT },
   leases: { leases: true },
-  local: { decided_by: 'local' },
   regions: { regions: 'lease' },
   fair: { on_partition: 'fair' },
 }

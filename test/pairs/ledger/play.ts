@@ -202,13 +202,9 @@ class Play {
     return answer
   }
 
-  async #series({ times, gapMs, isSpread, ...series }: Series): Promise<void> {
+  async #series({ times, gapMs, ...series }: Series): Promise<void> {
     for (let sent = 0; sent < times && this.wrong.length === 0; sent++) {
-      const node = (series.node + (isSpread ? sent : 0)) % NODES
-      await this.#check(
-        { ...series, action: 'check', node },
-        { isConcurrent: isSpread, isInSeries: true },
-      )
+      await this.#check({ ...series, action: 'check' }, { isInSeries: true })
       await this.#cluster.pause(gapMs)
     }
   }
@@ -326,11 +322,10 @@ class Play {
     const { deciders } = this.#cluster.node(node)
     const ways = [...deciders].filter(([counter]) => /^main(?!@$)/.test(counter))
     deciders.clear()
-    const { leases, decided_by, regions, overshoot } = this.#main.properties
+    const { leases, regions, overshoot } = this.#main.properties
     return ways.flatMap(([, decidedBy]): Feature[] => {
       if (decidedBy === 'at_once' && overshoot) return ['overshoot']
       if (decidedBy === 'lease' && leases) return ['leases']
-      if (decidedBy === 'local' && decided_by) return ['local']
       return decidedBy === 'region' && regions ? ['regions'] : []
     })
   }

@@ -55,8 +55,8 @@ export class RuleLedger {
 
   /** Whether other nodes than the owner admit checks, so that their numbers can be old. */
   get isShared(): boolean {
-    const { leases, regions, decided_by } = this.properties
-    return (leases ?? regions ?? decided_by) !== undefined
+    const { leases, regions } = this.properties
+    return (leases ?? regions) !== undefined
   }
 
   account(node: number, asker: Asker = this.sources, applied = this.sources.find(asker)): Account {
@@ -176,15 +176,11 @@ export function freeOf({ counters }: Account): Range {
 }
 
 export function remainingOf(account: Account, nowMs: number): Range {
-  const { counters, rule } = account
-  const quota = rule.properties.decided_by === 'local' ? [exactly(costMaxOf(account))] : []
-  const { min, max } = least([...counters.map((counter) => counter.remaining(nowMs)), ...quota])
+  const { min, max } = least(account.counters.map((counter) => counter.remaining(nowMs)))
   const blockMs = blockMsOf(account, nowMs)
   return { min: blockMs.max > 0 ? 0 : min, max: blockMs.min > 0 ? 0 : max }
 }
 
-/** In local mode, a check costs at most the quota of a node. */
-export function costMaxOf({ counters, rule }: Account): number {
-  const burst = Math.min(...counters.map(({ costMax }) => costMax))
-  return rule.properties.decided_by === 'local' ? Math.floor(burst / NODES) : burst
+export function costMaxOf({ counters }: Account): number {
+  return Math.min(...counters.map(({ costMax }) => costMax))
 }

@@ -30,7 +30,6 @@ export interface Properties {
   readonly limits_from_request?: true
   readonly overshoot?: number
   readonly leases?: true
-  readonly decided_by?: 'local'
   readonly regions?: 'lease'
   readonly adapt?: object
   readonly tier?: string
@@ -71,8 +70,6 @@ export interface Series extends Request {
   readonly cost: number
   readonly times: number
   readonly gapMs: number
-  /** Whether each check goes to the next node. */
-  readonly isSpread?: boolean
 }
 
 /** Envoy reports a cost. 0 only asks, and a negative cost is returned. */
@@ -111,7 +108,7 @@ export type Change =
   /** The file adds or removes a property of the rule. */
   | {
       readonly action: 'toggle'
-      readonly property: 'mode' | 'leases' | 'regions' | 'decided_by' | 'overshoot'
+      readonly property: 'mode' | 'leases' | 'regions' | 'overshoot'
     }
   | { readonly action: 'tier'; readonly tier: Tier }
 

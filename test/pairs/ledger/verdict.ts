@@ -4,7 +4,7 @@ import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
-import { type Account, blockMsOf, CACHE_MS, costMaxOf, freeOf, remainingOf } from './rule-ledger.ts'
+import { type Account, blockMsOf, CACHE_MS, freeOf, remainingOf } from './rule-ledger.ts'
 import { BLOCK_MS, NODES, PACE, WAIT_MS } from './sequence.ts'
 
 /** A request to the accounts of one or two rules. The first is `main`. */
@@ -15,8 +15,6 @@ export interface Request {
   readonly asksUsage?: boolean | undefined
   /** Whether its cost counts even without room, as Envoy's reports do. */
   readonly isReport?: boolean
-  /** Whether other nodes have just admitted checks. */
-  readonly isConcurrent?: boolean | undefined
   /** Whether checks follow each other so quickly that a node may get a lease. */
   readonly isInSeries?: boolean
   /** Whether all nodes know all use. */
@@ -94,8 +92,7 @@ export class Verdict {
       const isLowered = accounts.some(({ rule }) => rule.sources.isLowered)
       const isBlocked = accounts.some((account) => blockMsOf(account, this.#nowMs).max > 0)
       const leastMs = Math.max(...accounts.map((account) => this.#retryAfterMsMin(account)))
-      const isEarly =
-        retryAfterMs !== undefined && !this.#request.isConcurrent && retryAfterMs < leastMs
+      const isEarly = retryAfterMs !== undefined && retryAfterMs < leastMs
       if (isEarly && reason === 'over_limit' && !isLowered && !isBlocked) {
         this.wrong.push(`retryAfterMs: ${retryAfterMs}, expected at least ${leastMs}: ${used}`)
       }
@@ -126,7 +123,7 @@ export class Verdict {
 
   #mustRefuse(account: Account): boolean {
     const { rule, counters } = account
-    const { cost, isHeld, isConcurrent } = this.#request
+    const { cost, isHeld } = this.#request
     if (blockMsOf(account, this.#nowMs).min > 0) return true
     if (isHeld && cost > 0 && counters.some((counter) => counter.queued().min > 0)) return true
     // A side may not have heard of a refusal.
@@ -135,10 +132,8 @@ export class Verdict {
     // A check that costs more than the share of the burst passes when the key is unused.
     const mayPassAlone = weight > 0 && counters[0]?.isUsed === false
     if (weight < 1 && cost > Math.ceil(shared) && !mayPassAlone) return true
-    const isLocal = rule.properties.decided_by === 'local'
-    const overshoot = isLocal && isConcurrent ? (NODES - 1) * costMaxOf(account) : 0
     const unfollowed = rule.properties.regions ? rule.unfollowed(this.#nowMs) : 0
-    const unknown = cost === 0 ? 0 : overshoot + unfollowed
+    const unknown = cost === 0 ? 0 : unfollowed
     if (unknown > 0) return freeOf(account).max + unknown < cost
     return counters.some((counter) => counter.lacksRoom(cost))
   }
@@ -178,11 +173,11 @@ export class Verdict {
   #waitMsMax(account: Account): number {
     const { rule, counters, limits } = account
     const { cost, side } = this.#request
-    const { regions, decided_by } = rule.properties
+    const { regions } = rule.properties
     // Regions return the tokens of slow limits while the check waits.
     const isPaced = limits.some(({ rate }) => rate === PACE.rate)
     const mayLackAllotment = regions !== undefined && (isPaced || side !== undefined)
-    const mayLackShare = (mayLackAllotment || decided_by !== undefined) && cost > 0
+    const mayLackShare = mayLackAllotment && cost > 0
     return Math.max(
       mayLackShare ? PATIENCE_MS / 2 : 0,
       blockMsOf(account, this.#nowMs).max,
@@ -278,8 +273,8 @@ export class Verdict {
         this.wrong.push(`usage: ${usage.length} limits of ${name}, expected ${expected.length}`)
         continue
       }
-      const { regions, decided_by } = account.rule.properties
-      const mayLackUse = (regions ?? decided_by) !== undefined && !isQuiet
+      const { regions } = account.rule.properties
+      const mayLackUse = regions !== undefined && !isQuiet
       for (const [index, { rate, used }] of usage.entries()) {
         const { min, max } = expected[index] as Range
         const range = { min: mayLackUse ? 0 : min, max }

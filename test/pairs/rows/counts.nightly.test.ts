@@ -94,29 +94,6 @@ test.for(['file', 'run time'])('a debt stays when the limit changes: %s', async 
   expect(retryAfterMs).toBeLessThanOrEqual(130_000)
 })
 
-test('local mode keeps its bound in a split while limits change', async () => {
-  const ruleWith = (burst: number) => ({
-    decided_by: 'local',
-    limits: [{ rate: `${burst / 2}/s`, burst }],
-  })
-  const { cluster, asked, check, reload } = await clusterWith(ruleWith(60))
-  await within(PATIENCE_MS, async () => (await check(0)).remaining === 20)
-  for (const node of cluster.nodes) if (node !== asked) node.process.kill('SIGSTOP')
-  await after(3_000)
-  const startMs = performance.now()
-  let admitted = 0
-  for (let turn = 0; turn < 16; turn++) {
-    const burst = turn % 2 === 0 ? 66 : 60
-    await reload(ruleWith(burst), burst, [asked])
-    while ((await check(1)).allowed) admitted++
-    await after(250)
-  }
-  // The node has a third of the limit.
-  const share = (1 / 3) * (66 + (33 * (performance.now() - startMs)) / 1_000)
-  expect(admitted).toBeGreaterThan(40)
-  expect(admitted).toBeLessThanOrEqual(share)
-}, 120_000)
-
 test('a window from the first hit that is raised does not count the window before it', async () => {
   const windowOf = (count: number) => [
     { rate: `${count}/4s`, algorithm: 'fixed-window', opens: 'first-hit' },

@@ -207,7 +207,7 @@ describe('the error messages of overrides and other fields', () => {
     ['drain_on_deny: 1', 'drain_on_deny must be true or false, not 1'],
     ['leases: yes please', 'leases must be true or false, not "yes please"'],
     ['priority: high', 'priority must be one of low and normal, not "high"'],
-    ['decided_by: all', 'decided_by must be one of owner and local, not "all"'],
+    ['decided_by: local', 'unknown property "decided_by"'],
     ['cost: 0', 'cost must be a whole number from 1 to'],
     ['headers: draft-10', 'headers must be one of draft-11, draft-12'],
     ['on_partition: minority', 'on_partition must be one of'],

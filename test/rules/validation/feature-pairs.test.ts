@@ -33,7 +33,6 @@ const SETTINGS = {
   drain: { drain_on_deny: true },
   adapt: { adapt: { down_to: '50%', when: { errors: '5%' } } },
   leases: { leases: true },
-  local: { decided_by: 'local' },
   regions: { regions: 'lease' },
   envoy_budgets: { match: { domain: 'edge' }, key: '{rule}' },
   on_partition: { on_partition: 'closed' },
@@ -94,7 +93,7 @@ test('a limit per region in a tier is refused with the reason', () => {
 
 test('a limit per region in a tier does not hide other refused pairs', () => {
   const tiers = { free: { limits: [{ rate: '9/s', per: 'region' }] } }
-  const rules = [{ name: 'a', limits: [{ rate: '9/s' }], decided_by: 'local', block: '1m' }]
+  const rules = [{ name: 'a', limits: [{ rate: '9/s' }], overshoot: 1, regions: 'lease' }]
   expect(codesOf({ tiers, rules }).sort()).toEqual(['needs_an_owner', 'per_region_misplaced'])
 })
 
@@ -120,8 +119,8 @@ test('a limit per region beside a common one does not prevent leases or allotmen
   expect(codesOf({ rules: [rule] })).toEqual([])
 })
 
-test('a default policy for splits is no mistake in a local rule', () => {
-  expect(codesOf({ ...rulesWith('local'), defaults: { on_partition: 'share' } })).toEqual([])
+test('a default policy for splits is no mistake in a rule that counts per region', () => {
+  expect(codesOf({ ...rulesWith('per_region'), defaults: { on_partition: 'share' } })).toEqual([])
 })
 
 const PER_REGION = { rate: '50/s', per: 'region' }
@@ -129,7 +128,6 @@ const UNUSED = ['partition_policy_unused']
 
 test.each([
   [{ block: '1m' }, ['fair', 'fair'], []],
-  [{ decided_by: 'local' }, [undefined], []],
   [{ regions: 'lease' }, ['open'], UNUSED],
   [{ regions: 'lease', on_partition: 'open' }, ['open'], []],
   [{ limits: [PER_REGION], block: '1m' }, ['open', 'open'], []],
@@ -149,7 +147,6 @@ test('the list agrees with the core about the limits of each way to decide', () 
     const isAccepted = (feature: Feature) => codesOf(rulesWith(algorithm, feature)).length === 0
     expect(stateWith({ leases: true })?.allowsLeases, algorithm).toBe(isAccepted('leases'))
     expect(stateWith({ regions: 'lease' })?.hasAllotments, algorithm).toBe(isAccepted('regions'))
-    expect(stateWith({ local: true })?.isLocalMode, algorithm).toBe(isAccepted('local'))
   }
 })
 

@@ -10,7 +10,6 @@ it.each([
   [[{ ...RATE, on_partition: 'majority' }], {}, []],
   [[RATE], { on_partition: 'fair' }, []],
   [[LIMITS, { ...RATE, mode: 'off' }], {}, []],
-  [[{ ...RATE, decided_by: 'local' }], {}, []],
   [[{ ...RATE, regions: 'lease' }], {}, []],
   [[{ limits: [{ rate: '100/m', per: 'region' }] }], {}, []],
 ])('rules %j with the defaults %j are asked for a policy at %j', (rules, defaults, places) => {

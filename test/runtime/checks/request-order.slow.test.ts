@@ -122,7 +122,7 @@ describe('no check of any protocol overtakes a change of its key', () => {
   })
 })
 
-test.each([{ block: '1h' }, { decided_by: 'local' }])(
+test.each([{ block: '1h' }, { overshoot: '25%' }])(
   'a check follows a reset under %o',
   async (more) => {
     const cluster = await MemoryCluster.start(3, plain(more))

@@ -110,7 +110,7 @@ describe('a check that asks for its usage', () => {
     expect(usedIn(await cluster.check({ all, usage: true }))).toBe('1 of 9/m, 1 of 1/m')
   })
 
-  test('lists every algorithm, local mode, limits per region and shadow rules, and no unlimited rule', async () => {
+  test('lists every algorithm, overshoot, limits per region and shadow rules, and no unlimited rule', async () => {
     const limits = [
       [{ rate: '10/h', algorithm: 'sliding-window' }],
       [{ rate: '10/d', algorithm: 'fixed-window', opens: 'first-hit' }],
@@ -120,7 +120,7 @@ describe('a check that asks for its usage', () => {
     ]
     const rules = [
       ...limits.map((own, at) => ({ name: `r${at}`, limits: own })),
-      { name: 'local', limits: [{ rate: '90/d' }], decided_by: 'local' },
+      { name: 'quick', limits: [{ rate: '90/d' }], overshoot: '25%' },
       { name: 'shadow', limits: [{ rate: '40/d' }], mode: 'shadow' },
     ]
     const cluster = await MemoryCluster.start(3, rulesOf(...rules))

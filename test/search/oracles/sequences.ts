@@ -16,7 +16,7 @@ import { attempt } from './attempt.ts'
 
 // The oracles whose experiments are sequences of requests and changes.
 
-/** Above 16 nodes, not even local mode has a copy on each node. Such a sequence takes long. */
+/** A sequence with 18 nodes takes long, so it is rare. */
 const LARGE_CLUSTERS = [9, 9, 9, 10, 10, 12, 18]
 
 export const SUM = oracleOf((seed) =>

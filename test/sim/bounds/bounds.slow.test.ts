@@ -26,8 +26,6 @@ const RUNS: readonly (readonly [scenario: string, seed: number])[] = [
   // Other nodes than the owner decide.
   ['leases-late', 1],
   ['regions-restart', 1],
-  ['local-bursts', 1],
-  ['local-split-2-1', 1],
   // Limits are lowered.
   ['adapt-owner-restarts', 1],
   // The node that ends a rollout fails.

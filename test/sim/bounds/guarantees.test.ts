@@ -37,8 +37,6 @@ test.each([
   ['| `open`', ['split-2-1-open']],
   ['regions are connected', ['regions-restart']],
   ['a whole region dies', ['regions-vanishes']],
-  ['with or without a fault of the network', ['local-split-2-1']],
-  ['a node dies or leaves', ['local-restart']],
 ])('the row "%s" has the bounds of %j', (text, scenarios) => {
   expect(examplesOf(text)).toEqual(scenarios.map(boundOf))
 })
@@ -48,7 +46,7 @@ test('the examples of overshootBound are what a node of three states', () => {
   const twoOfThree = { reached: 2, members: 3, partitionedForMs: 0 }
   const ofSplit = overshootBound('majority', twoOfThree, rate, GOSSIP_INTERVAL_MS)
   expect(examplesOf('that a member is unreachable')).toEqual([ofSplit, ofSplit + B])
-  expect(examplesOf('a fallback has decided')).toEqual([B, boundOf('local-split-2-1')])
+  expect(examplesOf('a fallback has decided')).toEqual([B])
   expect(examplesOf('regions are cut off')).toEqual([allotmentsOvershoot(rate)])
 
   const withoutSeed = { reached: 1, members: 2, partitionedForMs: 10_000 }

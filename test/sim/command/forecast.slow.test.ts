@@ -23,7 +23,7 @@ rules:
   - { name: fast, limits: [{ rate: 100000/s, burst: 50 }] }
   - { name: window, limits: [{ rate: 100/s, algorithm: sliding-window }] }
   - { name: both, limits: [{ rate: 10/s }, { rate: 5000/month }] }
-  - { name: local, decided_by: local, limits: [{ rate: 100/s }] }
+  - { name: regional, limits: [{ rate: 100/s, per: region }] }
   - { name: quick, overshoot: 30%, limits: [{ rate: 20/s }] }
   - { name: advised, overshoot: 25%, on_partition: fair, limits: [{ rate: 100/m }] }
   - { name: small, limits: [{ rate: 3/m }] }
@@ -278,7 +278,7 @@ test.each([
   ['--rules RULES --rule logn', 'did you mean "login"'],
   ['--rules RULES --rule api --tier paid', 'has no tiers'],
   ['--rules RULES --rule plans --tier gold', 'there is no tier "gold"'],
-  ['--rules RULES --rule local', 'No policy changes that'],
+  ['--rules RULES --rule regional', 'No policy changes that'],
   ['--rules RULES --rule login --log LOG', 'applies to no request'],
 ])('partition %s is refused with its reason', async (options, reason) => {
   const { exit, terminal } = await sim(`partition ${options}`)

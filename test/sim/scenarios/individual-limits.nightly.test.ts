@@ -2,7 +2,6 @@ import { test } from 'vitest'
 import type { Experiment } from '../../../sim/engine/experiment.ts'
 import { keyNames } from '../../../sim/engine/workload/workload.ts'
 import { SCENARIOS } from '../../../sim/scenarios/all.ts'
-import type { Rule } from '../../../src/core/limiter/policy.ts'
 import { runsAllCases } from '../../support/main-cases.ts'
 import { expectWithinBound } from '../bounds/expect-within-bound.ts'
 
@@ -12,13 +11,12 @@ const NODES_MAX = 10
 /** The nightly suite runs one of so many scenarios, and the release tests run all. */
 const ONE_OF = 7
 const SCENARIO_TIMEOUT_MS = 300_000
-const ownerDecides = ({ local }: Rule): boolean => local !== true
 
 const chosen = SCENARIOS.filter(({ setting, experiment }) => {
-  const { rules, limitChanges, rollouts } = experiment(1, setting)
+  const { limitChanges, rollouts } = experiment(1, setting)
   // A rollout changes only the limits of its rule.
   const haveOthers = limitChanges !== undefined || rollouts !== undefined
-  return setting.nodes <= NODES_MAX && !haveOthers && rules.every(ownerDecides)
+  return setting.nodes <= NODES_MAX && !haveOthers
 })
 
 /** The same experiment. The limits belong to the keys and not to the rules. */

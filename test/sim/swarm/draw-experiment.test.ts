@@ -84,8 +84,6 @@ describe('a random experiment', () => {
     const features = ({ rules, workload, ...experiment }: Experiment) => ({
       waiting: workload.some(({ maxWaitMs }) => maxWaitMs !== undefined),
       priority: workload.some(({ priority }) => priority === 'low'),
-      localMode: rules.some(({ local }) => local),
-      localModeChanges: experiment.ruleChanges?.some(({ rule }) => rule.local),
       percents: experiment.percentChanges,
       services: experiment.services,
       resets: experiment.resets,

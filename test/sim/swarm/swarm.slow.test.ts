@@ -10,7 +10,7 @@ import { expectWithinBound } from '../bounds/expect-within-bound.ts'
 
 // A few seeds for every change. `npm run sim -- swarm` tests hundreds of others.
 const IN_A_ROW = Array.from({ length: 16 }, (_, index) => 1_001 + index)
-/** These add Envoys, regions, rollouts, entries and changes in local mode. */
+/** These add Envoys, regions, rollouts, entries and changes of rules. */
 const SPECIAL = [1_024, 1_040, 1_096, 1_136, 1_168]
 /** Some oracles judge nothing in so few experiments. Their shares come from these scenarios. */
 const SCENARIOS = [

@@ -14,7 +14,6 @@ import {
   MEMBER_STATES,
   type MemberRecord,
   type Message,
-  SYNC_STATES,
   VERDICTS,
 } from '../../../cluster/message.ts'
 import type { WeightTable } from '../../../cluster/partition/weight-table.ts'
@@ -154,11 +153,6 @@ function judgeOwnFields(message: Message, found: Findings): void {
       found.text(message.rules, 'rules', RULES_VERSION_BYTES_MAX)
       found.whole(message.gossipIntervalMs, 'gossipIntervalMs')
       found.whole(message.fanout, 'fanout')
-      break
-    case 'local-sync':
-      found.whole(message.sequence, 'number')
-      found.whole(message.acknowledgedSequence, 'held')
-      found.must(SYNC_STATES.includes(message.syncState), 'stance')
       break
     case 'weights':
       found.list(message.tables, 'tables', WEIGHT_TABLES_MAX)

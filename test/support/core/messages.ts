@@ -16,7 +16,6 @@ import {
   MEMBER_STATES,
   type MemberRecord,
   type Message,
-  SYNC_STATES,
   type TraceContext,
   VERDICTS,
   type WeightReport,
@@ -394,13 +393,6 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     rules: text(RULES_VERSION_BYTES_MAX),
     gossipIntervalMs: whole,
     fanout: whole,
-  }),
-  'local-sync': fc.record({
-    type: fc.constant('local-sync' as const),
-    sequence: whole,
-    acknowledgedSequence: whole,
-    syncState: fc.constantFrom(...SYNC_STATES),
-    counts,
   }),
   weights: fc.record({
     type: fc.constant('weights' as const),

@@ -9,7 +9,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
     'With `all`, or several matching rules, the answer has the numbers of the refusal with the longest wait, else of a rule in shadow mode that would have refused, else of the step with the fewest tokens left.',
     'With `all`, `delayMs` is the longest of all steps, and `consistency` the least exact. An invalid step rejects the whole check.',
     'If one of several matching rules refuses, the others return their tokens; until then, other clients may be refused.',
-    'With `maxWaitMs` but without Weir-Wait, only a single token bucket outside local mode gives slots, and a leaky bucket refuses a longer delay.',
+    'With `maxWaitMs` but without Weir-Wait, only a single token bucket gives slots, and a leaky bucket refuses a longer delay.',
     'At most 5,000 checks wait at a node over HTTP; it answers further ones at once.',
     'A caller that closes only its sending side gets its answer. A node that is more than 250 ms behind counts no check whose caller has left, but it always counts refunds, penalties and settlements.',
     'A node that shuts down answers waiting checks with 503 `draining`; they have taken nothing.',
@@ -122,7 +122,7 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     decidedBy:
       'owner: the owner of the key; replica: a fallback for it; region: the holder in this region. Or the asked node: at_once within the overshoot of the rule, lease with leased tokens, cache from an earlier refusal, local alone',
     consistency:
-      'bounded: exact except for the overshoot of the rule; degraded: a fallback or a node in local mode decided; partitioned: members that may be alive, or all seeds, are unreachable',
+      'bounded: exact except for the overshoot of the rule; degraded: a fallback decided; partitioned: members that may be alive, or all seeds, are unreachable',
     overshootBound: 'how many tokens above the limit can be admitted at worst; not a measurement',
     weight:
       'the share of the limit for this side of a split, otherwise 1. Under `fair`, only refusals show the share',

@@ -131,11 +131,10 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
 }
 
 function partitionPolicyText({
-  local,
   regions,
   onPartition = DEFAULT_ON_PARTITION,
 }: RuleDefinition): string {
-  return local === true || regions === 'each' ? 'does not apply' : onPartition
+  return regions === 'each' ? 'does not apply' : onPartition
 }
 
 /** `weir rules diff`: prints what changes for clients. Notes on counts go to stderr, because scripts read the changes. */

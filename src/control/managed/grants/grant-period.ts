@@ -175,8 +175,6 @@ function findObstacle(plans: readonly Matched[]): string | undefined {
   const instead = 'use "weir limits set" with --until'
   if (key.includes('*')) return `a grant is for one key, and ${quote(key)} is a pattern: ${instead}`
   if (rule.mode === 'off') return `rule "${rule.name}" is off, so it needs no grant`
-  if (rule.local)
-    return `rule "${rule.name}" has decided_by: local, which has no grants: ${instead}`
   if (rule.regions === 'each')
     return `rule "${rule.name}" counts per region, so each region would get the amount: ${instead}`
   if (plans.every(({ isBlocked }) => isBlocked))

@@ -70,7 +70,7 @@ function copyKey({ source, target }: CopiedTable, key: KeyHash, nowMs: number): 
   const copy = target.table.find(key.hi, key.lo)
   if (copy !== NO_ROW && !target.table.hasFlag(copy, ACTING)) {
     noteLastUse(target, copy, Math.max(lastUseMs(source, row, nowMs), target.bucketTimeMs(copy, 0)))
-    if (share !== undefined) target.setPartitionMultiplier(copy, share.weight, share.isExclusive)
+    if (share !== undefined) target.setPartitionMultiplier(copy, share.weight)
   }
   source.removeKey(row, nowMs)
 }

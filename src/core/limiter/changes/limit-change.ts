@@ -14,7 +14,7 @@ import {
   startUnderOtherLimits,
 } from '../level/other-limits.ts'
 import { decideFromNowOn, noteLastUse, stopDeciding } from '../level/take-over.ts'
-import { hasExtendedHorizon, type Limit, limitOf } from '../limit.ts'
+import { type Limit, limitOf } from '../limit.ts'
 import { ELSEWHERE, SELF } from '../store/actor-table.ts'
 import { inUseSinceMs } from '../store/credit.ts'
 import type { KeyShare } from '../store/key-memory.ts'
@@ -61,8 +61,6 @@ export function changeLimits(
   const { limits: previous, table } = store
   const keepsLevels = previous.every((limit, index) => {
     const next = limits[index] as Limit
-    // In local mode all nodes start from the counts, also the former owner.
-    if (hasExtendedHorizon(next) && !hasExtendedHorizon(limit)) return false
     return countsLike(limit, next) && (limit.drainPerMs === 0 || haveEqualBursts(limit, next))
   })
   const isSameBurst = previous.every((limit, at) => haveEqualBursts(limit, limits[at] as Limit))
@@ -80,7 +78,7 @@ export function changeLimits(
       formerKeys.push({ key, buckets: bucketsOf({ store, row }, places, nowMs), usedMs })
     }
     stopDeciding(store, row, nowMs, usedMs)
-    if (share !== undefined) store.setPartitionMultiplier(row, share.weight, share.isExclusive)
+    if (share !== undefined) store.setPartitionMultiplier(row, share.weight)
   }
   store.changeLimits(
     limits.map((limit, index) => {

@@ -15,7 +15,7 @@ import { ACTING, ESTIMATED } from '../store/key-table.ts'
 import type { Order } from '../tables/limit-roles.ts'
 import { isExact, type KeyLimit } from './estimate.ts'
 import { applyShare, endShare } from './share.ts'
-import { markOverfilledInLocalMode, noteLastUse, startBuckets, stopDeciding } from './take-over.ts'
+import { noteLastUse, startBuckets, stopDeciding } from './take-over.ts'
 
 /**
  * When the limits of a key change, its new buckets come from the counts. The counts know times only by
@@ -113,7 +113,6 @@ export function startUnderOtherLimits(place: TableRow, former: FormerUse, nowMs:
     store.overfilledKeys.add(row, nowMs)
   if (billingDay !== undefined) setBillingDay(store, row, billingDay)
   continueBuckets(place, buckets, lastMs, nowMs)
-  markOverfilledInLocalMode(place, nowMs)
   if (share !== undefined) applyShare(place, share, lastMs || nowMs, nowMs)
 }
 

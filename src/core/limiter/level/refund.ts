@@ -32,7 +32,7 @@ export function lowerLevel(use: LimitUse, cost: number, nowMs: number): void {
  * After a refund: the tokens that did not fit into the bucket are returned first, and make no room. If 11,000
  * were reserved and the burst was lowered to 5,000, then 500 remain after 4,500 are settled.
  */
-export function returnExcessFirst(bucket: KeyLimit, before: number, nowMs: number): void {
+function returnExcessFirst(bucket: KeyLimit, before: number, nowMs: number): void {
   const { store, row, index } = bucket
   const levelMin = Math.min(before, store.replicatedLevel(row, index, nowMs))
   if (levelMin > store.level(row, index, nowMs)) store.setLevel(row, index, levelMin, nowMs)

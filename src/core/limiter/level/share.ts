@@ -15,8 +15,8 @@ import type { KeyLimit } from './estimate.ts'
  */
 export function applyShare(place: TableRow, share: KeyShare, lastMs: number, nowMs: number): void {
   const { store, row } = place
-  const { weight, isExclusive } = share
-  store.setPartitionMultiplier(row, weight, isExclusive)
+  const { weight } = share
+  store.setPartitionMultiplier(row, weight)
   for (const [index, { tokenUnits, drainPerMs, capacityUnits }] of store.limits.entries()) {
     const level = store.level(row, index, nowMs)
     const meter = { tokenUnits: tokenUnits * weight, drainPerMs, capacityUnits }
@@ -43,7 +43,7 @@ export function endShare(store: KeyStore, row: number, nowMs: number): void {
  */
 export function liftShare(store: KeyStore, row: number, nowMs: number): void {
   const share = store.partitionShare(row)
-  if (share === undefined || share.isExclusive || share.isLifted) return
+  if (share === undefined || share.isLifted) return
   store.updatePartitionShare(row, { ...share, isLifted: true })
   for (const [index, limit] of store.limits.entries()) {
     if (limit.drainPerMs > 0) continue
@@ -58,7 +58,7 @@ export function liftShare(store: KeyStore, row: number, nowMs: number): void {
  */
 export function endUnusedShare(store: KeyStore, row: number, nowMs: number): void {
   const share = store.partitionShare(row)
-  if (share === undefined || share.isExclusive) return
+  if (share === undefined) return
   if (share.unusedSinceMs === undefined)
     store.updatePartitionShare(row, { ...share, unusedSinceMs: nowMs })
   else if (nowMs >= share.unusedSinceMs + SHARE_KEPT_MS) endShare(store, row, nowMs)

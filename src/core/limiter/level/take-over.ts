@@ -1,6 +1,4 @@
-import { rememberedMs } from '../changes/source-limit.ts'
-import type { TableRow } from '../changes/use-elsewhere.ts'
-import { hasExtendedHorizon, type Limit } from '../limit.ts'
+import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, ESTIMATED } from '../store/key-table.ts'
 import { estimateNewBuckets } from './estimate.ts'
@@ -19,7 +17,6 @@ export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): vo
   const share = store.partitionShare(row)
   const lastMs = store.bucketTimeMs(row, 0) || nowMs
   startBuckets(store, row, nowMs)
-  markOverfilledInLocalMode({ store, row }, nowMs)
   if (share !== undefined && share.weight !== 1) applyShare({ store, row }, share, lastMs, nowMs)
 }
 
@@ -58,19 +55,4 @@ export function leaveToPeer(store: KeyStore, row: number, nowMs: number): void {
 export function noteLastUse(store: KeyStore, row: number, lastUseMs: number): void {
   for (let index = 0; index < store.limits.length; index++)
     store.setBucket(row, index, 0, lastUseMs)
-}
-
-/**
- * In local mode the counts keep up to two bursts, so `isOverfilled` misses a smaller excess. It shows
- * when a full bucket is below the counts, and matters for as long as the counts are kept.
- */
-export function markOverfilledInLocalMode({ store, row }: TableRow, nowMs: number): void {
-  for (let index = 0; index < store.limits.length; index++) {
-    const limit = store.limits[index] as Limit
-    if (!hasExtendedHorizon(limit)) continue
-    const fitting = Math.max(limit.capacityUnits, store.level(row, index, nowMs))
-    // The counts have whole tokens, and a part of one may have drained.
-    if (store.replicatedLevel(row, index, nowMs) > fitting + limit.tokenUnits / 2)
-      store.overfilledKeys.add(row, nowMs, rememberedMs(limit))
-  }
 }

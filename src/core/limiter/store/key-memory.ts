@@ -9,7 +9,6 @@ import {
 import { DatesColumn } from '../../../../crdt/use-dates.ts'
 import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import type { RefusedKeys } from '../fair/refused-keys.ts'
-import { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
 import { IssuedLeases } from './issued-leases.ts'
@@ -35,8 +34,6 @@ export interface KeyMemoryOptions {
 /** What a token of a key costs during a partition. */
 export interface KeyShare {
   readonly weight: number
-  /** Only the checks of this node have the weight: see `PartitionLimit`. */
-  readonly isExclusive: boolean
   /** This side has the whole limit by now, so only earlier tokens have the weight. */
   readonly isLifted?: true
   /** No check has had the share since this time, at which all members were reachable. */
@@ -60,7 +57,6 @@ export class KeyMemory {
   readonly rowDoubles: number
   readonly dirtyKeys: DirtyKeys
   readonly issuedLeases = new IssuedLeases()
-  readonly acknowledgements = new AcknowledgementTracker()
   readonly eviction: Eviction
   /** The share of the limit that each key has during a partition. */
   readonly partitionShares = new Map<number, KeyShare>()
@@ -74,7 +70,7 @@ export class KeyMemory {
   readonly limitWords: Column | undefined
   readonly gossipIntervalMs: number
   readonly #earlyFlushBurstShare: number
-  #lastShare: KeyShare = { weight: 1, isExclusive: false }
+  #lastShare: KeyShare = { weight: 1 }
   sweepRow = 0
   /** The result of `KeyStore.levels`. */
   readonly levelsBuffer: Float64Array
@@ -139,11 +135,8 @@ export class KeyMemory {
   }
 
   /** All keys usually have the same share, so one object serves them. */
-  setPartitionShare(key: number, weight: number, isExclusive: boolean): void {
-    const last = this.#lastShare
-    if (last.weight !== weight || last.isExclusive !== isExclusive) {
-      this.#lastShare = { weight, isExclusive }
-    }
+  setPartitionShare(key: number, weight: number): void {
+    if (this.#lastShare.weight !== weight) this.#lastShare = { weight }
     this.partitionShares.set(key, this.#lastShare)
   }
 

@@ -7,7 +7,6 @@ import { sliceToCount } from '../algorithms/billing-window.ts'
 import type { Buckets, KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import { RefusedKeys } from '../fair/refused-keys.ts'
 import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.ts'
-import type { AcknowledgementTracker } from './acknowledgement-tracker.ts'
 import { addActorRow, clearRow, initialiseRow, removeNextRow, updateDigest } from './actor-rows.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
@@ -36,8 +35,6 @@ export class KeyStore implements Buckets {
   readonly dirtyKeys: DirtyKeys
   /** Own counts that other nodes may still use through leases. */
   readonly issuedLeases: IssuedLeases
-  /** In local mode: own counts that other members may not have. */
-  readonly acknowledgements: AcknowledgementTracker
   /** All tables of the rule, if there are several. A key may have counts in each of them. */
   ruleTables: readonly KeyStore[] = NO_TABLES
   readonly #memory: KeyMemory
@@ -64,7 +61,6 @@ export class KeyStore implements Buckets {
     this.dates = memory.dates
     this.dirtyKeys = memory.dirtyKeys
     this.issuedLeases = memory.issuedLeases
-    this.acknowledgements = memory.acknowledgements
     this.#doubles = memory.doubles
     this.#rowDoubles = memory.rowDoubles
     this.#limits = limits
@@ -302,9 +298,9 @@ export class KeyStore implements Buckets {
   }
 
   /** From now on, each token of this key counts with this weight, until the partition ends. */
-  setPartitionMultiplier(key: number, weight: number, isExclusive = false): void {
+  setPartitionMultiplier(key: number, weight: number): void {
     this.table.setFlag(key, PARTITION_MULTIPLIED)
-    this.#memory.setPartitionShare(key, weight, isExclusive)
+    this.#memory.setPartitionShare(key, weight)
   }
 
   updatePartitionShare(key: number, share: KeyShare): void {
@@ -322,8 +318,7 @@ export class KeyStore implements Buckets {
 
   /** The weight with which the tokens in use may have been charged, also under a lifted share. */
   chargedMultiplier(key: number): number {
-    const share = this.partitionShare(key)
-    return share === undefined || share.isExclusive ? 1 : share.weight
+    return this.partitionShare(key)?.weight ?? 1
   }
 
   admittedInPartition(key: number): number {
@@ -412,7 +407,6 @@ export class KeyStore implements Buckets {
   removeKey(key: number, nowMs: number): void {
     this.#memory.removePartitionShare(key)
     this.forgetDecisions(key)
-    this.acknowledgements.removeKey(key)
     while (this.table.next(key) !== NO_ROW) removeNextRow(this, key, nowMs)
     clearRow(this, key, nowMs)
     this.#doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))

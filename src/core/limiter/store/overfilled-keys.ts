@@ -21,11 +21,10 @@ export class OverfilledKeys {
     return this.#changedMs?.[key] ?? 0
   }
 
-  /** `forMs`: how long the key must be known, if that is longer than reservations need. */
-  add(key: number, nowMs: number, forMs = 0): void {
+  add(key: number, nowMs: number): void {
     this.#changedMs ??= reserve(Float64Array, this.#rowsMax)
     this.#changedMs[key] = nowMs
-    this.#untilMs = Math.max(this.#untilMs, nowMs + Math.max(KEPT_MS, forMs))
+    this.#untilMs = Math.max(this.#untilMs, nowMs + KEPT_MS)
   }
 
   remove(key: number): void {

@@ -232,7 +232,6 @@ export class CountsMerger {
       const last = first + (entries[cursor + 1] as number) - 1
       if (last > sliceAt(limit, nowMs + this.#aheadMsMax)) {
         this.#result.future += 1
-        this.#result.futureMs = Math.max(this.#result.futureMs ?? 0, (last + 1) * limit.sliceMs)
         return false
       }
       const end = cursor + 2 + (entries[cursor + 1] as number)

@@ -5,8 +5,7 @@ import { decide, type PartitionLimit, UNPARTITIONED } from '../admission.ts'
 import { setBillingDay } from '../algorithms/billing-window.ts'
 import type { CalendarSource } from '../algorithms/calendars.ts'
 import { type TableRow, usedElsewhere } from '../changes/use-elsewhere.ts'
-import type { CheckRequest, CounterAdjustment, Rejection } from '../check.ts'
-import { validateCheck, validateQuota } from '../check-validation.ts'
+import type { CounterAdjustment } from '../check.ts'
 import type { Decision } from '../decision.ts'
 import { type KeyHash, KeyHasher, type KeyListener } from '../key-hash.ts'
 import {
@@ -19,13 +18,6 @@ import {
 } from '../leasing.ts'
 import { decideFromNowOn } from '../level/take-over.ts'
 import type { Limit } from '../limit.ts'
-import {
-  decideInLocalMode,
-  type LocalModePeers,
-  localModeQuota,
-  refundInLocalMode,
-  supportsLocalMode,
-} from '../local-mode.ts'
 import {
   NO_OVERSHOOT,
   type OvershootLimits,
@@ -47,11 +39,6 @@ export interface RuleStateOptions extends KeyMemoryOptions, CalendarSource {
   readonly onKey?: KeyListener | undefined
   /** The region of this node. */
   readonly region?: string | undefined
-}
-
-/** Knows whether and how this node may decide in local mode. */
-interface LocalModeSource {
-  status(nowMs: number): LocalModePeers | undefined
 }
 
 /** The tables of a rule, if there are several. */
@@ -95,8 +82,6 @@ export class RuleState {
   readonly overshootLimits: OvershootLimits
   /** The limit with the smallest burst. An answer shows it while the key is far from its limits. */
   readonly shownIndex: number
-  /** Whether every node decides the rule's keys locally. */
-  readonly isLocalMode: boolean
   /** Whether regions hold allotments of the keys (`regions: lease`). */
   readonly hasAllotments: boolean
   /** Whether each region counts the keys by itself (`regions: each`). */
@@ -113,17 +98,15 @@ export class RuleState {
     const { limits } = store
     this.rule = rule
     this.store = store
-    this.isLocalMode = rule.local === true && limits.every(supportsLocalMode)
     this.isShaping = limits.some((limit) => limit.isShaping)
     this.hasPermits = hasPermits(limits)
     this.isPerRegion = rule.regions === 'each'
-    this.hasAllotments = rule.regions === 'lease' && !rule.local && rule.limits.every(isDivisible)
-    const hasOneDecider = !rule.local && !this.isPerRegion
-    this.isFair = rule.onPartition === 'fair' && !rule.local && rule.regions === undefined
+    this.hasAllotments = rule.regions === 'lease' && rule.limits.every(isDivisible)
+    this.isFair = rule.onPartition === 'fair' && rule.regions === undefined
     const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
-    this.allowsLeases = wantsLeases && hasOneDecider && limits.every(isLeasable)
+    this.allowsLeases = wantsLeases && !this.isPerRegion && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)
-    const needsOwner = this.isShaping || this.hasPermits || rule.local || rule.regions !== undefined
+    const needsOwner = this.isShaping || this.hasPermits || rule.regions !== undefined
     this.overshootLimits =
       needsOwner || rule.limits.some(isShortFirstHit) ? NO_OVERSHOOT : overshootLimitsOf(rule)
     this.hasOvershoot = this.overshootLimits.total > 0
@@ -195,50 +178,7 @@ export class RuleState {
     nowMs: number,
     partitionLimit: PartitionLimit = UNPARTITIONED,
   ): Decision {
-    const decision = decide(this.claim(key, nowMs), key, cost, partitionLimit, nowMs)
-    if (this.isLocalMode && decision.type === 'allowed')
-      this.#trackUnacknowledged(key, cost, 1, nowMs)
-    return decision
-  }
-
-  /** Decides in local mode. */
-  decideInLocalMode(key: KeyHash, cost: number, peers: LocalModePeers, nowMs: number): Decision {
-    this.claim(key, nowMs)
-    const decision = decideInLocalMode(this.store, key, cost, this.costMax, peers, nowMs)
-    if (decision.type === 'allowed' && cost > 0)
-      this.#trackUnacknowledged(key, cost, peers.members, nowMs)
-    return decision
-  }
-
-  /**
-   * The peers in local mode. Undefined if the rule does not use local mode, or if it has so many
-   * members that the quota is 0.
-   */
-  localModePeers(source: LocalModeSource, nowMs: number): LocalModePeers | undefined {
-    const peers = this.isLocalMode ? source.status(nowMs) : undefined
-    return peers === undefined || this.quota(peers.members) === 0 ? undefined : peers
-  }
-
-  /** Returns what is wrong with a check that this many nodes may decide locally. */
-  validate(request: CheckRequest, deciders: number): Rejection | undefined {
-    const rejection = validateCheck(request, this.costMax)
-    if (rejection !== undefined || deciders === 1 || this.quota(deciders) === 0) return rejection
-    return validateQuota(request, this.quota(deciders), deciders)
-  }
-
-  /** Tokens that one of this many nodes may admit before the others know it. */
-  quota(members: number): number {
-    return localModeQuota(this.costMax, members)
-  }
-
-  /**
-   * Tracks changed counts until all members have them. Up to half a quota may wait, so that one
-   * message contains more changes.
-   */
-  #trackUnacknowledged({ hi, lo }: KeyHash, tokens: number, members: number, nowMs: number): void {
-    const row = this.store.table.find(hi, lo)
-    if (row === NO_ROW) return
-    this.store.acknowledgements.add(row, tokens, this.quota(members) / 2, nowMs)
+    return decide(this.claim(key, nowMs), key, cost, partitionLimit, nowMs)
   }
 
   /** Issues a lease of a key that this node has just decided by the full limits. */
@@ -264,16 +204,7 @@ export class RuleState {
     const isLate = action === 'undo' && ageMs === undefined && !this.isDeciding(key)
     const store = (isLate ? this.tables?.storeOf(key) : undefined) ?? this.claim(key, nowMs)
     const others = this.tables?.otherRows(store, key) ?? []
-    if (this.isLocalMode) this.#trackUnacknowledged(key, action === 'penalise' ? cost : 0, 1, nowMs)
-    const decision =
-      this.isLocalMode && action === 'refund'
-        ? refundInLocalMode(store, others, key, cost, nowMs)
-        : adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
-    if (!this.isLocalMode) return decision
-    // Carried use is in a shared table, which local mode does not sync. So gossip sends it early.
-    for (const place of [{ store, row: store.table.find(key.hi, key.lo) }, ...others])
-      if (place.store.isShared && place.row !== NO_ROW) place.store.markDirty(place.row)
-    return decision
+    return adjust(store, others, action, key, cost, nowMs, ageMs, isSettlement)
   }
 
   /**

@@ -16,8 +16,7 @@ import { neededMs } from '../changes/source-limit.ts'
 import { otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import { SHARED_TABLES_MAX } from '../check-validation.ts'
 import { createRuleHasher, type KeyHash, type KeyHasher } from '../key-hash.ts'
-import { type Limit, limitOf, policiesOf } from '../limit.ts'
-import { limitsOfRule } from '../local-mode.ts'
+import { type Limit, limitOf, limitsOfRule, policiesOf } from '../limit.ts'
 import { overshootAmong } from '../overshoot/overshoot-limits.ts'
 import type { LimitPolicy, Rule } from '../policy.ts'
 import type { ActorTable } from '../store/actor-table.ts'
@@ -362,7 +361,7 @@ export class RuleTables implements KeyTables {
    * returns it. Moving the key once more would lose the use that its former tables have forgotten since.
    */
   #relistVariant(store: KeyStore, key: KeyHash): KeyStore | undefined {
-    const acting = this.own.isLocalMode ? undefined : this.storeOf(key)
+    const acting = this.storeOf(key)
     if (acting === undefined || !addsHistories(acting.limits, store.limits)) return undefined
     const known = this.#storesWithHistory.get(store) ?? []
     this.#storesWithHistory.set(store, [...known, acting])
@@ -375,7 +374,6 @@ export class RuleTables implements KeyTables {
    * was used meanwhile. The same holds for the rates of other plans.
    */
   #neededHistories(store: KeyStore, others: readonly TableRow[], nowMs: number): readonly Limit[] {
-    if (this.own.isLocalMode) return NO_LIMITS
     const former = this.#formerLimits.filter(({ untilMs }) => nowMs < untilMs)
     const formerLimits = former.map(({ limit }) => limit)
     const longest = longestOf([...formerLimits, ...others.flatMap((other) => other.store.limits)])

@@ -151,7 +151,6 @@ export function unknownLimit(policy: LimitPolicy, gossipIntervalMs: number): Lim
     tokenUnits: 1,
     drainPerMs: 0,
     capacityUnits: COUNT_MAX,
-    horizonUnits: COUNT_MAX,
     algorithm: isBucket ? slidingWindow : limit.algorithm,
     isShaping: false,
     debtUnitsMax: Number.MAX_SAFE_INTEGER,

@@ -208,7 +208,7 @@ export class Allotments implements AllotmentHandler {
     // Internal rules count resets and slots under the hash of the key.
     if (ledger.keyCount === 0 || state.rule.isInternal) return undefined
     ledger.followLimits(state, key)
-    if (cost === 0 || state.isLocalMode) return undefined
+    if (cost === 0) return undefined
     ledger.recallFor(state, key, check, share, nowMs)
     const others = this.otherAllotments(key, nowMs)
     if (others.length === 0) return undefined

@@ -22,12 +22,11 @@ export function findUnsupported(
     if (refusal !== undefined) warnings.add(refusal.message(FEATURES[feature], rule))
   }
   for (const one of matched) {
-    const { name, blockMs, drainOnDeny, local, billingDay, overshoot } = one.rule
+    const { name, blockMs, drainOnDeny, billingDay, overshoot } = one.rule
     if (shadowed.includes(one)) add('shadow', name)
     if (shadowed.includes(one) || one.counter === undefined) continue
     if (blockMs !== undefined) add('block', name)
     if (drainOnDeny) add('drain', name)
-    if (local) add('local', name)
     if (overshoot !== undefined) add('overshoot', name)
     if (billingDay !== undefined) add('billing_day', name)
   }

@@ -171,14 +171,14 @@ describe('a window from the first hit does not count the window before it', () =
   })
 })
 
-describe.for([false, true])('on a third of a split cluster, in local mode: %s', (isExclusive) => {
+describe('on a third of a split cluster', () => {
   test.for([
     ['equal slices', perSecond(33, 66)],
     ['other slices', perSecond(30, 61)],
   ] as const)('limits that change between %s add no tokens', ([, other]) => {
     const limiter = limiterOf([ruleOf(perSecond(30, 60))])
     const share = { reached: 1, members: 3 }
-    const third = { type: 'share', share, ...(isExclusive && { isExclusive }) } as const
+    const third = { type: 'share', share } as const
     let admitted = 0
     for (let ms = 0; ms < 20_000; ms += 10) {
       if (ms % 1_000 === 0)

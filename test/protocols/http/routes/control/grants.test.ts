@@ -21,7 +21,6 @@ const rules = {
     { name: 'billed', limits: MONTH, billing_day: '{descriptor.since}' },
     { name: 'tiered', tier: '{descriptor.plan}', tier_default: 'free' },
     { name: 'regional', limits: [{ rate: '100/month', per: 'region' }] },
-    { name: 'local', limits: [{ rate: '100/m' }], decided_by: 'local' },
   ],
   overrides: [
     { rule: 'api', key: 'spammer', limits: [{ rate: '0/s' }] },
@@ -110,7 +109,6 @@ test('a grant that cannot work is refused with its reason', async () => {
     [{ rule: 'tiered' }, 'name its tier'],
     [{ rule: 'tiered', tier: 'fre' }, 'tier "fre" is not defined'],
     [{ rule: 'regional' }, 'each region would get the amount'],
-    [{ rule: 'local' }, 'decided_by: local'],
     [{ key: 'spammer' }, 'lifts no block'],
     [{ key: 'staff' }, 'is unlimited'],
     [{ key: 'acme-*' }, 'is a pattern'],
