@@ -94,9 +94,6 @@ export class MessageHandler {
       case 'settings':
         this.#onSettings(from, message, nowMs)
         break
-      case 'weights':
-        parts.weightTables.onTables(message.tables)
-        break
       case 'allotment-request':
         this.#mergeCounts(message.counts, from, from, nowMs)
         parts.allotments.receive(from, message, nowMs)
@@ -143,8 +140,8 @@ export class MessageHandler {
     heartbeat: Heartbeat & Pick<HeartbeatMessage, 'contacts'>,
     nowMs: number,
   ): void {
-    const { clockOffsets, membershipSync, peerMetadata, weightTables } = this.#parts
-    const { incarnation, sentMs, view, weightReport, contacts } = heartbeat
+    const { clockOffsets, membershipSync, peerMetadata } = this.#parts
+    const { incarnation, sentMs, view, contacts } = heartbeat
     if (known !== undefined && incarnation < known.incarnation) return
     this.#membership.recordContact(from, nowMs)
     if (known !== undefined) {
@@ -153,7 +150,6 @@ export class MessageHandler {
       const returned = contacts && this.#membership.mergeContacts(contacts, nowMs - lateMs, nowMs)
       for (const id of returned ?? []) membershipSync.onReturn(id, nowMs)
       peerMetadata.setView(from, view, nowMs)
-      if (weightReport !== undefined) weightTables.onReport(from, incarnation, weightReport)
     }
     if (this.#membership.record(from)?.state === 'dead') membershipSync.onReturn(from, nowMs)
     if (view !== this.#membership.placement.view) membershipSync.onViewMismatch(from, nowMs)

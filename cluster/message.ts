@@ -6,7 +6,6 @@ import type { EntryMessage } from './entries/entry-message.ts'
 import type { HandOverMessage } from './hand-over/hand-over-message.ts'
 import type { Absence } from './membership/absence.ts'
 import type { OvershootSyncMessage } from './overshoot/overshoot-message.ts'
-import type { TableId, WeightTable } from './partition/weight-table.ts'
 import type { QueryMessage } from './query/query-message.ts'
 import type { AllotmentMessage } from './regions/allotment-messages.ts'
 
@@ -32,7 +31,6 @@ export type Message =
   | HandOverMessage
   | OwnershipTransferMessage
   | SettingsMessage
-  | WeightsMessage
   | EntryMessage
   | QueryMessage
   | AllotmentMessage
@@ -72,7 +70,6 @@ export interface Heartbeat {
   /** The sender's clock when it sent the message. Used only to estimate clock offsets. */
   readonly sentMs: number
   readonly view: number
-  readonly weightReport?: WeightReport | undefined
 }
 
 /** Rumours about members, and the sender's own recent counts. Broadcast. */
@@ -115,16 +112,6 @@ export interface HeartbeatMessage extends Heartbeat {
    * sender then needs a heartbeat in each interval.
    */
   readonly contacts?: ContactList | undefined
-}
-
-/**
- * Demand and weight tables of a member. Absent if it had no demand and holds only equal weights.
- */
-export interface WeightReport {
-  /** Recently allowed checks of the member's own clients. */
-  readonly demand: number
-  /** The weight tables that the member uses. */
-  readonly tables: readonly TableId[]
 }
 
 /**
@@ -361,10 +348,4 @@ export interface NodeCounters {
 /** The sender's description. Sent first on a new link, and when a setting changes. */
 export interface SettingsMessage extends NodeDescription {
   readonly type: 'settings'
-}
-
-/** The sender's weight tables, for a peer that lacks some of them. */
-export interface WeightsMessage {
-  readonly type: 'weights'
-  readonly tables: readonly WeightTable[]
 }

@@ -17,7 +17,6 @@ import { SeedContact } from './membership/seed-contact.ts'
 import type { MemberRecord } from './message.ts'
 import { Outbox } from './outbox.ts'
 import { Reachability } from './partition/reachability.ts'
-import { PartitionWeightTables } from './partition/weight-tables.ts'
 import type { PeerObserver } from './peer-observer.ts'
 import { DisplacedKeys } from './push/displaced-keys.ts'
 import { DrainCopies } from './push/drain-copies.ts'
@@ -50,18 +49,13 @@ export function createParts(
 ) {
   const members = createMemberParts(self, dependencies, options, nowMs)
   const replication = createReplicationParts(members, options, nowMs)
-  const { membership, regions, forwarder, weightTables, zones } = members
+  const { membership, regions, forwarder, zones } = members
   const routeSelector = new RouteSelector(membership, regions, forwarder)
   const all = { ...members, ...replication, routeSelector, keyQueues: new KeyQueues() }
   return {
     ...all,
     requestRouter: new RequestRouter(all),
-    reachability: new Reachability(
-      membership,
-      weightTables,
-      () => forwarder.unresponsivePeers(),
-      zones,
-    ),
+    reachability: new Reachability(membership, () => forwarder.unresponsivePeers(), zones),
     tickSchedule: new TickSchedule(all, nowMs),
   }
 }
@@ -80,7 +74,6 @@ export function peerObserversOf(parts: ReplicaParts): readonly PeerObserver[] {
     // Before all parts that send something, because a peer must know first who this is.
     parts.peerMetadata,
     parts.membershipSync,
-    parts.weightTables,
     parts.entries,
     parts.handOverReceiver,
     parts.antiEntropy,
@@ -115,7 +108,6 @@ function createMemberParts(
   const suspectsSplit = (atMs: number) => forwarder.suspectsSplit(atMs)
   const replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
   const refusals = new Refusals({ membership, outbox }, options, nowMs)
-  const weightTables = new PartitionWeightTables(membership, outbox)
   const membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, refusals)
   const parts = {
     ...dependencies,
@@ -128,13 +120,12 @@ function createMemberParts(
     replicaSets,
     zones: replicaSets.zones,
     refusals,
-    weightTables,
     membershipSync,
     clockOffsets: new ClockOffsets(),
     seedContact: new SeedContact(membership, options, nowMs),
     evidenceSources: new EvidenceSources(membership, membershipSync),
     lostCopies: new LostCopies(membership, replicaSets),
-    heartbeats: new Heartbeats(membership, weightTables, outbox, random, description?.fanout),
+    heartbeats: new Heartbeats(membership, outbox, random, description?.fanout),
     joinBarrier: new JoinBarrier(nowMs, options, regions.own !== undefined),
   }
   membership.ring.setCapacity(self.id, description?.capacity ?? 1, nowMs)

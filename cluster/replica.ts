@@ -32,7 +32,6 @@ export class Replica {
   readonly regions: ReplicaParts['regions']
   readonly clockOffsets: ReplicaParts['clockOffsets']
   readonly peerMetadata: ReplicaParts['peerMetadata']
-  readonly weightTables: ReplicaParts['weightTables']
   readonly replicaSets: ReplicaParts['replicaSets']
   readonly entries: ReplicaParts['entries']
   readonly handOver: ReplicaParts['handOver']
@@ -60,7 +59,6 @@ export class Replica {
     this.regions = parts.regions
     this.clockOffsets = parts.clockOffsets
     this.peerMetadata = parts.peerMetadata
-    this.weightTables = parts.weightTables
     this.replicaSets = parts.replicaSets
     this.entries = parts.entries
     this.handOver = parts.handOver

@@ -2,7 +2,6 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { type Heartbeat, type HeartbeatMessage, isGone } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
-import type { PartitionWeightTables } from '../partition/weight-tables.ts'
 import type { Random } from '../random.ts'
 import { HEARTBEAT_TIMEOUT_INTERVALS } from '../timing.ts'
 import { GossipLossDetector } from './gossip-loss-detector.ts'
@@ -36,7 +35,6 @@ interface PeerContact {
  */
 export class Heartbeats {
   readonly #membership: Membership
-  readonly #weightTables: PartitionWeightTables
   readonly #outbox: Outbox
   readonly #targets: HeartbeatTargets
   readonly #contacts = new Map<NodeId, PeerContact>()
@@ -47,30 +45,16 @@ export class Heartbeats {
   /** No further peer becomes silent before this time. */
   nextCheckMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    membership: Membership,
-    weightTables: PartitionWeightTables,
-    outbox: Outbox,
-    random: Random,
-    fanout?: number,
-  ) {
+  constructor(membership: Membership, outbox: Outbox, random: Random, fanout?: number) {
     this.#targets = new HeartbeatTargets(membership, random, fanout)
     this.#membership = membership
-    this.#weightTables = weightTables
     this.#outbox = outbox
   }
 
   /** The heartbeat fields: they show that this node is alive and which members it sees. */
   current(nowMs: number): Heartbeat {
     const { self, placement } = this.#membership
-    const weightReport = this.#weightTables.report
-    const { incarnation } = self
-    return {
-      incarnation,
-      sentMs: nowMs,
-      view: placement.view,
-      ...(weightReport !== undefined && { weightReport }),
-    }
+    return { incarnation: self.incarnation, sentMs: nowMs, view: placement.view }
   }
 
   /** The number of the next gossip frame with counts. */
@@ -84,7 +68,6 @@ export class Heartbeats {
    * turn it is.
    */
   send(nowMs: number): readonly NodeId[] | undefined {
-    this.#weightTables.tick(nowMs)
     if (this.#membership.mode.isLarge) return this.#sendToSome(nowMs)
     const peers = this.#membership.linkedPeers()
     for (const isUnheard of [false, true]) {

@@ -6,9 +6,8 @@ import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from
  *
  * A side knows which of the last agreed members it still reaches. Its weight is W = reached /
  * members. The members are not counted again during the partition: every side would then count only
- * itself and enforce the full limit. With weights by demand, W is the weight of the reached members
- * divided by the weight of all members, and a majority is more than half of the weight. Nodes that
- * join or leave a side do not change its weight: see `Votes`.
+ * itself and enforce the full limit. Nodes that join or leave a side do not change its weight:
+ * see `Votes`.
  *
  * | policy     | until the hold has passed | afterwards                                         |
  * |------------|---------------------------|----------------------------------------------------|
@@ -24,11 +23,6 @@ import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from
  */
 export type PartitionPolicy = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 
-/**
- * How members are weighed: equally, or by their demand before the partition (`weight-tables.ts`).
- */
-export type PartitionWeights = 'nodes' | 'demand'
-
 /** A share of the limit: `reached` of `members` parts. */
 export interface PartitionShare {
   readonly reached: number
@@ -42,9 +36,7 @@ export interface ReachableMembers {
   readonly members: number
   /** How long some of them have been unreachable; 0 if all are reachable. */
   readonly partitionedForMs: number
-  /** The same as weights by demand. Absent if all members have equal weights. */
-  readonly demandShare?: PartitionShare
-  /** Replaces both if nodes have joined or left this side. */
+  /** Replaces the numbers of members if nodes have joined or left this side. */
   readonly votes?: {
     readonly share: PartitionShare
     readonly hasMajority: boolean
@@ -76,7 +68,7 @@ export type PartitionLimit =
 export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers): PartitionLimit {
   const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
   if (reached >= members) return { type: 'unpartitioned' }
-  const weight = votes?.share ?? reach.demandShare ?? { reached, members }
+  const weight = votes?.share ?? { reached, members }
   const isAboveHalf = weight.reached * 2 > weight.members
   const hasMajority = votes?.hasMajority ?? isAboveHalf
   const share = { type: 'share', share: weight } as const
@@ -132,8 +124,6 @@ export interface TokenRate {
  *     share, closed   (1 - 1/N)·(B + R·t) + unreached·R·s    admitted before it is noticed
  *     majority        the same + R/2·(T - hold)⁺             less than half continues beside the majority
  *     open, fair      unreached·(B + R·T)                    at worst, each unreached member is alone
- *
- * With weights by demand, the owner's side may have almost no weight: then 1 replaces 1 - 1/N.
  */
 export function overshootBound(
   policy: PartitionPolicy,
@@ -150,7 +140,7 @@ export function overshootBound(
   if (isOpen) return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
   const silentMs = heartbeatTimeoutMs(gossipIntervalMs, isLarge)
-  const beyondOwner = reach.demandShare === undefined ? (members - 1) / members : 1
+  const beyondOwner = (members - 1) / members
   const unnoticed =
     beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs
   const heldMs = policy === 'majority' ? Math.max(0, partitionedForMs - holdMs) : 0

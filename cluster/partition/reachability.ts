@@ -3,8 +3,7 @@ import type { Membership } from '../membership/membership.ts'
 import { isMajority, VOTE_PRECISION } from '../membership/votes.ts'
 import { isGone } from '../message.ts'
 import { Zones } from '../replication/zones.ts'
-import type { PartitionShare, PartitionWeights, ReachableMembers } from './partition-policy.ts'
-import type { PartitionWeightTables } from './weight-tables.ts'
+import type { PartitionShare, ReachableMembers } from './partition-policy.ts'
 
 /**
  * `PARTITION_HOLD_MS` of a large cluster that misses only members of one zone. Longer: when one of
@@ -19,61 +18,41 @@ const ZONE_HOLD_MS = 5_000
  */
 export class Reachability {
   readonly #membership: Membership
-  readonly #weightTables: PartitionWeightTables
   /** Peers that have not answered recently. */
   readonly #unresponsivePeers: () => readonly NodeId[]
   readonly #zones: Zones
 
   constructor(
     membership: Membership,
-    weightTables: PartitionWeightTables,
     unresponsivePeers: () => readonly NodeId[],
     zones = new Zones(),
   ) {
     this.#zones = zones
     this.#membership = membership
-    this.#weightTables = weightTables
     this.#unresponsivePeers = unresponsivePeers
   }
 
   /** For a decision of this node about a key of `owner`. */
-  reachableFor(
-    owner: NodeId,
-    nowMs: number,
-    weights: PartitionWeights = 'nodes',
-  ): ReachableMembers {
+  reachableFor(owner: NodeId, nowMs: number): ReachableMembers {
     const { self } = this.#membership
-    if (self.state === 'joining') return this.#reachableAsJoiner(weights)
-    return owner === self.id
-      ? this.reachableAsOwner(nowMs, weights)
-      : this.reachableAsFallback(owner, nowMs, weights)
+    if (self.state === 'joining') return this.#reachableAsJoiner()
+    return owner === self.id ? this.reachableAsOwner(nowMs) : this.reachableAsFallback(owner, nowMs)
   }
 
   /** For a decision about a key that this node owns. */
-  reachableAsOwner(nowMs: number, weights: PartitionWeights = 'nodes'): ReachableMembers {
+  reachableAsOwner(nowMs: number): ReachableMembers {
     const unreachable = this.#membership.unreachable(nowMs)
-    const members = this.#membership.possiblyAlive()
+    const members = this.#membership.possiblyAlive().size
     const partitionedForMs = nowMs - Math.min(nowMs, ...unreachable.values())
-    const reached = members.size - unreachable.size
-    if (weights === 'nodes')
-      return this.#weigh({ reached, members: members.size, partitionedForMs }, nowMs)
-    const reachedIds = [...members].filter((id) => !unreachable.has(id))
-    const demandShare = this.#weightTables.share(reachedIds, members)
-    return this.#weigh({ reached, members: members.size, partitionedForMs, demandShare }, nowMs)
+    return this.#weigh({ reached: members - unreachable.size, members, partitionedForMs }, nowMs)
   }
 
   /**
    * For a decision before this node is in the ring: every known member may be deciding alone, too.
    */
-  #reachableAsJoiner(weights: PartitionWeights): ReachableMembers {
+  #reachableAsJoiner(): ReachableMembers {
     const present = this.#membership.records.filter(({ state }) => !isGone(state))
-    const reachable = { reached: 1, members: present.length, partitionedForMs: 0 }
-    if (weights === 'nodes') return reachable
-    const members = present.map(({ id }) => id)
-    return {
-      ...reachable,
-      demandShare: this.#weightTables.share([this.#membership.self.id], members),
-    }
+    return { reached: 1, members: present.length, partitionedForMs: 0 }
   }
 
   /**
@@ -81,11 +60,7 @@ export class Reachability {
    * the other side of a partition, so it counts as unreachable until it is confirmed dead. So does
    * every other member that does not answer, has missed a heartbeat, or is known only from rumours.
    */
-  reachableAsFallback(
-    owner: NodeId,
-    nowMs: number,
-    weights: PartitionWeights = 'nodes',
-  ): ReachableMembers {
+  reachableAsFallback(owner: NodeId, nowMs: number): ReachableMembers {
     const members = this.#membership.possiblyAlive()
     const unreachable = this.#membership.unreachable(nowMs)
     const { self } = this.#membership
@@ -97,9 +72,7 @@ export class Reachability {
     const reached = [...members].filter(isReached)
     const { partitionedForMs } = this.reachableAsOwner(nowMs)
     const counts = { reached: reached.length, members: members.size, partitionedForMs }
-    if (weights === 'nodes') return this.#weigh(counts, nowMs)
-    const demandShare = this.#weightTables.share(reached, members)
-    return this.#weigh({ ...counts, demandShare }, nowMs)
+    return this.#weigh(counts, nowMs)
   }
 
   /** Adds the hold, the votes and doubted evidence, if they are not as usual. */
@@ -126,26 +99,13 @@ export class Reachability {
    * The share of this side if nodes have joined or left it during the split. Undefined if counting the
    * members gives the same result. The *odds* of a side are its weight divided by that of all others.
    *
-   *     correction = odds by votes / odds by number of members
-   *     odds       = correction · odds by the rule's weights
-   *     share      = odds / (odds + 1)
-   *
-   * For example, 4 of 12 nodes are cut off, and grow to 16. Their odds are 4:8 by votes but 16:8 by
-   * number, so the correction is 1/4. With weights by nodes, that gives 4:8 again: a share of 1/3. If
-   * the 16 weigh 24:8 by demand, it gives 6:8: a share of 3/7.
+   * For example, 4 of 12 nodes are cut off, and grow to 16. Their odds are 16:8 by number, but stay 4:8
+   * by votes: a share of 1/3. Outvoted members do not count against a majority.
    */
   #votesOf(counts: ReachableMembers): ReachableMembers['votes'] {
-    const tally = this.#membership.votes.tally(counts.reached)
-    const { others } = tally
-    const oddsByVotes = tally.reached / others
-    const correction = oddsByVotes / odds(counts)
-    // Outvoted members do not count against a majority. With weights by demand they do, because their
-    // part of the demand is unknown.
-    const against = counts.demandShare === undefined ? tally.against : others
-    const equalsCounting = Math.abs(correction - 1) < VOTE_PRECISION && against === others
-    if (equalsCounting) return undefined
-    // The corrected odds are `reached / others`, so the share below is odds / (odds + 1).
-    const reached = others * correction * odds(counts.demandShare ?? counts)
+    const { reached, others, against } = this.#membership.votes.tally(counts.reached)
+    const hasEqualOdds = Math.abs(reached / others / odds(counts) - 1) < VOTE_PRECISION
+    if (hasEqualOdds && against === others) return undefined
     return {
       share: shareOf(reached, others),
       hasMajority: isMajority({ reached, others, against }),

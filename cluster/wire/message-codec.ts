@@ -50,17 +50,10 @@ import {
   NODE_NAME_BYTES_MAX,
   OBJECTION_REASON_BYTES_MAX,
   REFUTATION_MAX,
-  WEIGHT_TABLES_MAX,
 } from './resource-limits.ts'
-import {
-  decodeWeightReport,
-  decodeWeightTable,
-  encodeWeightReport,
-  encodeWeightTable,
-} from './weight-codec.ts'
 
-/** Stands for a kind that no longer exists, so that the later kinds keep their numbers. */
-const RESERVED = undefined
+/** Stands for a kind or field that is not in use, so that the later ones keep their places. */
+const RESERVED = null
 
 /**
  * Encodes messages as positional MessagePack arrays, `[version, kind, ...fields]`, without maps,
@@ -80,7 +73,7 @@ const MESSAGE_KINDS = [
   'repair',
   'ownership-transfer',
   'settings',
-  'weights',
+  RESERVED,
   RESERVED,
   'heartbeat',
   'entry-writes',
@@ -156,7 +149,7 @@ const KEY_FETCH_HEAD = 0x97
 /** The kind of a frame by its first bytes. It is only a hint, because the frame may be malformed. */
 export function peekKind(bytes: Uint8Array): MessageKind | 'key-fetch' | undefined {
   // An array with more than 15 items has two further bytes for its length.
-  const kind = MESSAGE_KINDS[bytes[bytes[0] === 0xdc ? 4 : 2] as number]
+  const kind = MESSAGE_KINDS[bytes[bytes[0] === 0xdc ? 4 : 2] as number] ?? undefined
   return kind === 'repair' && bytes[0] === KEY_FETCH_HEAD ? 'key-fetch' : kind
 }
 
@@ -166,21 +159,20 @@ export function peekKind(bytes: Uint8Array): MessageKind | 'key-fetch' | undefin
  */
 function isUnknownKind([, kind]: readonly unknown[]): boolean {
   const isNumber = Number.isSafeInteger(kind) && (kind as number) >= 0
-  return isNumber && MESSAGE_KINDS[kind as number] === undefined
+  return isNumber && typeof MESSAGE_KINDS[kind as number] !== 'string'
 }
 
 function encodeFields(message: Message, sender: NodeId | undefined, version: number): unknown[] {
   const kind = (MESSAGE_KINDS as readonly unknown[]).indexOf(message.type)
   switch (message.type) {
     case 'gossip': {
-      const { incarnation, sequence, sentMs, view, members, counts, weightReport } = message
-      const report = weightReport === undefined ? null : encodeWeightReport(weightReport)
+      const { incarnation, sequence, sentMs, view, members, counts } = message
       const refused = message.refusedKeys?.flatMap(({ id, limitsId, forMs }) => [
         id,
         limitsId,
         forMs,
       ])
-      const more = refused === undefined ? withOptionalField([], report ?? []) : [report, refused]
+      const more = refused === undefined ? [] : [RESERVED, refused]
       const head = [version, kind, incarnation, sequence, sentMs, view]
       return [...head, members.map(encodeMember), encodeCounts(counts, sender), ...more]
     }
@@ -222,14 +214,10 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     }
     case 'settings':
       return [version, kind, ...encodeDescription(message)]
-    case 'weights':
-      return [version, kind, message.tables.map(encodeWeightTable)]
     case 'heartbeat': {
-      const { incarnation, sentMs, view, needsSignOfLife, gossipSequence, weightReport } = message
+      const { incarnation, sentMs, view, needsSignOfLife, gossipSequence } = message
       const head = [version, kind, incarnation, sentMs, view, needsSignOfLife, gossipSequence]
-      const report = weightReport === undefined ? null : encodeWeightReport(weightReport)
-      if (message.contacts !== undefined) return [...head, report, message.contacts]
-      return report === null ? head : [...head, report]
+      return message.contacts === undefined ? head : [...head, RESERVED, message.contacts]
     }
     case 'question':
     case 'report':
@@ -294,10 +282,9 @@ function decodeFields(
         view: frame.uint32(),
         members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
         counts: frame.nested(decodeSenderCounts),
-        weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
-        refusedKeys: frame.optional((item) =>
-          item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey),
-        ),
+        refusedKeys: frame
+          .skip()
+          .optional((item) => item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey)),
       }
     case 'membership-sync':
       return {
@@ -331,8 +318,6 @@ function decodeFields(
       }
     case 'settings':
       return { type, ...decodeDescription(frame) }
-    case 'weights':
-      return { type, tables: frame.list(WEIGHT_TABLES_MAX, decodeWeightTable) }
     case 'heartbeat':
       return {
         type,
@@ -341,8 +326,7 @@ function decodeFields(
         view: frame.uint32(),
         needsSignOfLife: frame.boolean(),
         gossipSequence: frame.uint(),
-        weightReport: frame.optional((item) => item.nested(decodeWeightReport)),
-        contacts: frame.optional(decodeContacts),
+        contacts: frame.skip().optional(decodeContacts),
       }
     case 'question':
     case 'report':

@@ -83,14 +83,6 @@ export const FRAME_DIGESTS_MAX = 48
 /** Rumours in a frame that also contains counts; the rest wait for the next frame. */
 export const FRAME_RUMOURS_MAX = 8
 
-/** Maximum number of members with different weights. In a larger cluster all weights are equal. */
-export const WEIGHTED_MEMBERS_MAX = 128
-/**
- * Weight tables that a node holds at the same time: the agreed one, its successor, and some
- * concurrent proposals.
- */
-export const WEIGHT_TABLES_MAX = 4
-
 export const REGION_BYTES_MAX = 64
 /** A zone may be the DNS name of a machine. */
 export const ZONE_BYTES_MAX = 253

@@ -60,7 +60,7 @@ function inCurrentForm(saved: unknown): unknown {
 
 function currentRule(saved: unknown): unknown {
   if (!isObject(saved)) return saved
-  const { local: _local, ...rule } = saved
+  const { local: _local, partitionWeights: _weights, ...rule } = saved
   return rule
 }
 

@@ -120,7 +120,6 @@ const rule = mapping('a rule with name and limits', {
   individualLimits: Optional(list('a list of lists of limits', limits)),
   acceptsLimits: Optional(flag),
   onPartition: Optional(words(...POLICIES)),
-  partitionWeights: Optional(words('nodes', 'demand')),
   leases: Optional(flag),
   regions: Optional(words('lease', 'each')),
   overshoot: Optional(overshoot),

@@ -25,8 +25,6 @@ export const COVERAGE_POINTS = [
   'breaker open',
   /** A side of a partition enforced its share of a limit. */
   'share mode',
-  /** A node that had agreed on weights by demand did not reach all members. */
-  'weighed by demand',
   /** A side without a majority refused everything. */
   'closed side',
   /** A key's level was above its burst: more was admitted than one bucket allows. */
@@ -199,11 +197,8 @@ export class Coverage {
   #onInterval(): void {
     const views = new Set<number>()
     for (const id of this.#world.liveNodes) {
-      const { node, nowMs } = this.#world.host(id)
-      const { membership, weightTables } = node.replica
+      const { membership } = this.#world.host(id).node.replica
       views.add(membership.placement.view)
-      const hasAgreed = weightTables.tableIds.some(({ version }) => version > 0)
-      if (hasAgreed && membership.unreachable(nowMs).size > 0) this.#increment('weighed by demand')
     }
     if (views.size > 1) this.#increment('two views')
   }

@@ -15,7 +15,6 @@ const MESSAGE_NUMBERS: Readonly<Record<Message['type'], number>> = {
   repair: 5,
   'ownership-transfer': 6,
   settings: 7,
-  weights: 8,
   heartbeat: 10,
   'entry-writes': 11,
   'entry-ack': 12,

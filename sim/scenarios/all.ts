@@ -1,6 +1,7 @@
 import { ALGORITHM_SCENARIOS } from './algorithms.ts'
 import { CLOCK_SCENARIOS } from './clocks.ts'
 import { CLUSTER_RESTART_SCENARIOS } from './cluster-restarts.ts'
+import { CUT_OFF_CLIENT_SCENARIOS } from './cut-off-clients.ts'
 import { GOSSIP_FAULT_SCENARIOS } from './gossip-faults.ts'
 import { HEALTHY_SCENARIOS } from './healthy.ts'
 import { HOSTILE_SCENARIOS } from './hostile.ts'
@@ -15,7 +16,6 @@ import { REGION_SCENARIOS } from './regions.ts'
 import { ROLLOUT_SCENARIOS } from './rollouts.ts'
 import type { Scenario } from './scenario.ts'
 import { SPLIT_SCENARIOS } from './splits.ts'
-import { DEMAND_SPLIT_SCENARIOS } from './splits-by-demand.ts'
 
 /** All scenarios, in the order of the table in test/sim/bounds/README.md. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -23,7 +23,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...OWNER_FAILURE_SCENARIOS,
   ...CLUSTER_RESTART_SCENARIOS,
   ...SPLIT_SCENARIOS,
-  ...DEMAND_SPLIT_SCENARIOS,
+  ...CUT_OFF_CLIENT_SCENARIOS,
   ...CLOCK_SCENARIOS,
   ...JOIN_AND_LEAVE_SCENARIOS,
   ...HOSTILE_SCENARIOS,

@@ -109,10 +109,7 @@ function drawUnhurried(seed: number, options: DrawOptions): Experiment {
   const drawSpecial = isRecorded ? undefined : SPECIAL_DRAWS[kindRandom.nextInt(KINDS)]
   if (drawSpecial !== undefined) return drawSpecial(seed, nodes, safetyMs)
   const drawn = drawRules(randomStream(seed, 'draw rules'))
-  const owned = withLeases(
-    withDemandWeights(drawn, randomStream(seed, 'draw weights')),
-    randomStream(seed, 'draw leases'),
-  )
+  const owned = withLeases(drawn, randomStream(seed, 'draw leases'))
   const rules = isRecorded ? owned : withFairPolicy(withOvershoot(owned, seed, nodes), seed)
   const load = isRecorded ? 1 : pick(LOADS, kindRandom)
   const networkRandom = randomStream(seed, 'draw weather')
@@ -165,13 +162,6 @@ function withTornSnapshots(faults: readonly Fault[], random: Random): readonly F
     if (fault.type !== 'kill' || !chanceOneIn(10, random)) return [fault]
     return [fault, { atMs: fault.atMs, type: 'disk-loss', node: fault.node, harm: 'torn' }]
   })
-}
-
-/** Half of all rules weight partitions by demand. */
-function withDemandWeights(rules: readonly Rule[], random: Random): Rule[] {
-  return rules.map((rule) =>
-    chanceOneIn(2, random) ? { ...rule, partitionWeights: 'demand' } : rule,
-  )
 }
 
 /** Half of all rules have leases, if their limits support them. Checkers are more lenient

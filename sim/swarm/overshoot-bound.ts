@@ -452,7 +452,7 @@ class FaultCost {
     }
     const smallest = Math.min(...sides)
     const { nodes, gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#experiment
-    const { partitionWeights, regions } = this.#rule
+    const { regions } = this.#rule
     const onPartition = regions === 'each' ? 'open' : (this.#rule.onPartition ?? 'majority')
     const splitBound = splitOvershoot(
       onPartition,
@@ -460,7 +460,6 @@ class FaultCost {
         reached: smallest,
         members: nodes,
         partitionedForMs: window.untilMs - window.fromMs,
-        isWeightedByDemand: partitionWeights === 'demand',
       },
       { tokensPerMs: this.#perMs, burst: this.#burst },
       gossipIntervalMs,

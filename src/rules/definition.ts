@@ -1,9 +1,4 @@
-import type {
-  LimitPolicy,
-  OnPartition,
-  Overshoot,
-  PartitionWeights,
-} from '../core/limiter/policy.ts'
+import type { LimitPolicy, OnPartition, Overshoot } from '../core/limiter/policy.ts'
 import type { KeyTemplate } from './matching/key-template.ts'
 import type { RequestPattern } from './matching/request-pattern.ts'
 import type { Priority } from './priority.ts'
@@ -70,7 +65,6 @@ export interface RuleDefinition {
   /** Absent: the option `headers` of the node. */
   readonly headers?: HeaderFamily
   readonly onPartition?: OnPartition
-  readonly partitionWeights?: PartitionWeights
   /** As it is written; see `overshootOf`. Absent: 0. */
   readonly overshoot?: Overshoot
   /** Whether other nodes can hold leases of hot keys. Absent: small ones, far below the limit. */

@@ -112,7 +112,6 @@ function describeRule(rule: RuleDefinition): Description {
     headers: rule.headers,
     priority: rule.priority,
     'policy for splits': rule.onPartition ?? DEFAULT_ON_PARTITION,
-    'weights in splits': rule.partitionWeights ?? 'nodes',
     overshoot: renderOvershoot(rule.overshoot),
     leases: `${rule.leases ?? 'automatic'}`,
     regions: rule.regions === 'each' ? 'each by itself' : (rule.regions ?? 'owner'),

@@ -1,7 +1,7 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
 import type { WithValues } from '../base/descriptor-values.ts'
 import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
-import type { OnPartition, PartitionWeights, Rule } from '../core/limiter/policy.ts'
+import type { OnPartition, Rule } from '../core/limiter/policy.ts'
 import type { RuleBook } from '../rules/book/rule-book.ts'
 import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { KeyUsage, UsageRequest } from '../rules/evaluation/usage.ts'
@@ -312,8 +312,6 @@ export interface RolloutOfKey {
 /** The share of a key's limits that this node's side of a network split may admit. */
 export interface PartitionInspection {
   readonly policy: OnPartition
-  /** How the members are weighted. */
-  readonly weights: PartitionWeights
   /**
    * Fraction of the limits that this node may admit now. It is 1 while there is no partition. Under
    * `fair`, it applies only after the key has run into a limit.

@@ -17,24 +17,6 @@ export const DECIDING: readonly Defect[] = [
     scenarios: ['alone-3-share', 'split-1-2-share'],
   },
   {
-    name: 'weights-agreed-in-split',
-    breaks: 'a side of a split agrees on new weights without the other side',
-    edits: [
-      {
-        file: 'cluster/partition/weight-tables.ts',
-        find: '(mayBeAlive.has(id) || !isGone(state))',
-        replace: "state === 'active'",
-      },
-      {
-        file: 'cluster/partition/weight-tables.ts',
-        find: `this.#membership.unreachable(nowMs).size === 0 &&
-      `,
-        replace: '',
-      },
-    ],
-    scenarios: ['clients-move-10-demand'],
-  },
-  {
     name: 'surcharge-kept',
     breaks: 'the additional cost of checks in a split remains after the split',
     edits: [

@@ -150,6 +150,6 @@ export const MODIFIERS: readonly Defect[] = [
         replace: '  store.setPartitionMultiplier(row, weight)\n  if (weight > 0) return\n',
       },
     ],
-    scenarios: ['local-split-changing-limits'],
+    scenarios: ['changing-limits'],
   },
 ]

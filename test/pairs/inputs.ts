@@ -94,8 +94,6 @@ export const RULES_FILE: Meanings = {
   'on_partition: open': 'on_partition',
   'on_partition: closed': 'on_partition',
   'on_partition: fair': 'fair',
-  'partition_weights: nodes': 'on_partition',
-  'partition_weights: demand': 'on_partition',
   leases: 'leases',
   'regions: owner': 'default',
   'regions: lease': 'regions',

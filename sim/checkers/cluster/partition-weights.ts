@@ -1,15 +1,13 @@
-import type { PartitionWeights } from '../../../cluster/partition/partition-policy.ts'
 import { GOSSIP_JITTER, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 
-const WEIGHT_POLICIES: readonly PartitionWeights[] = ['nodes', 'demand']
 /** Rounding error of sums of fractions. */
 const ROUNDING = 1e-9
 
 /**
  * Invariant 14: the weights of the sides of a split add up to at most 1, once all sides have
- * detected the split. This holds for weights by nodes and by demand. A side consists of nodes that
+ * detected the split. A side consists of nodes that
  * can hear each other, directly or not. Its weight is the largest that any of its members would
  * use, `reached / members` as an owner (as a fallback it never uses more).
  *
@@ -46,14 +44,13 @@ export const partitionWeightSum: Oracle = {
         }
         const splitMs = Math.max(connectedMs, timeline.lastFaultMs)
         if (!judges(!hasJoined && world.nowMs - splitMs > detectionMs)) return
-        const sumOf = (policy: PartitionWeights) =>
-          sides.reduce((sum, side) => sum + weightOf(context, side, policy), 0)
-        const policy = WEIGHT_POLICIES.find((one) => sumOf(one) > 1 + ROUNDING)
-        if (policy !== undefined && wasValid) {
+        const sum = sides.reduce((all, side) => all + weightOf(context, side), 0)
+        const isValid = sum <= 1 + ROUNDING
+        if (!isValid && wasValid) {
           const names = sides.map((side) => side.join('+')).join(' | ')
-          report(`the weights of ${names} by ${policy} add up to ${sumOf(policy).toFixed(3)}`)
+          report(`the weights of ${names} add up to ${sum.toFixed(3)}`)
         }
-        wasValid = policy === undefined
+        wasValid = isValid
       },
     }
   },
@@ -63,18 +60,13 @@ function stateOf({ world }: OracleContext, id: NodeId) {
   return world.host(id).node.replica.membership.self.state
 }
 
-function weightOf(
-  { world }: OracleContext,
-  side: readonly NodeId[],
-  policy: PartitionWeights,
-): number {
+function weightOf({ world }: OracleContext, side: readonly NodeId[]): number {
   return side.reduce((max, id) => {
     const host = world.host(id)
     const { reachability, membership } = host.node.replica
     // A joining node decides no forwarded checks, and forwards its own when it can.
     if (membership.self.state !== 'active') return max
-    const reach = reachability.reachableAsOwner(host.nowMs, policy)
-    const { reached, members } = reach.demandShare ?? reach
+    const { reached, members } = reachability.reachableAsOwner(host.nowMs)
     return Math.max(max, reached / members)
   }, 0)
 }

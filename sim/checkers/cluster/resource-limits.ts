@@ -1,5 +1,5 @@
 import { FORWARDS_PENDING_MAX } from '../../../cluster/routing/resource-limits.ts'
-import { MEMBERS_MAX, WEIGHT_TABLES_MAX } from '../../../cluster/wire/resource-limits.ts'
+import { MEMBERS_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { LEASED_KEYS_MAX } from '../../../src/core/limiter/store/issued-leases.ts'
 import type { Node } from '../../../src/core/node/node.ts'
@@ -41,6 +41,5 @@ function checkSizes(
   }
   check('pending forwards', replica.pending, FORWARDS_PENDING_MAX)
   check('members', membership.records.length, Math.min(MEMBERS_MAX, ids.length))
-  check('weight tables', replica.weightTables.tableIds.length, WEIGHT_TABLES_MAX)
   check('links', membership.linkedPeers().length, ids.length - 1)
 }

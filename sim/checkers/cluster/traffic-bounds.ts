@@ -167,10 +167,7 @@ function messageBytesMax(message: Message): number {
         head +
         membersBytes(message.members) +
         countsBytes(message.counts) +
-        (message.refusedKeys?.length ?? 0) * REFUSED_KEY_BYTES +
-        (message.weightReport === undefined
-          ? 0
-          : (2 + 2 * message.weightReport.tables.length) * WORD_BYTES)
+        (message.refusedKeys?.length ?? 0) * REFUSED_KEY_BYTES
       )
     case 'membership-sync':
       return head + membersBytes(message.members)

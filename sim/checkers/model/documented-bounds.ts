@@ -14,7 +14,6 @@ interface Split {
   readonly reached: number
   readonly members: number
   readonly partitionedForMs: number
-  readonly isWeightedByDemand?: boolean
 }
 
 /** t and s, in gossip intervals. */
@@ -28,7 +27,7 @@ export const ALLOTMENT_LIFE_MS = 6_000
 /** The overshoot of a bucket in a split, for any number of sides. */
 export function splitOvershoot(
   policy: OnPartition,
-  { reached, members, partitionedForMs, isWeightedByDemand }: Split,
+  { reached, members, partitionedForMs }: Split,
   { tokensPerMs, burst }: TokenRate,
   gossipIntervalMs: number,
 ): number {
@@ -36,7 +35,7 @@ export function splitOvershoot(
   if (policy === 'open' || policy === 'fair')
     return Math.ceil(others * (burst + tokensPerMs * partitionedForMs))
   const perInterval = tokensPerMs * gossipIntervalMs
-  const othersShare = isWeightedByDemand ? 1 : (members - 1) / members
+  const othersShare = (members - 1) / members
   const majorityMs = policy === 'majority' ? Math.max(0, partitionedForMs - MAJORITY_AFTER_MS) : 0
   return Math.ceil(
     othersShare * (burst + perInterval * NOTICED_INTERVALS) +

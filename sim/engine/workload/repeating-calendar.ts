@@ -68,7 +68,6 @@ export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false)
       name: rule.name,
       limits: rule.limits.map(restoreLimit),
       onPartition: rule.onPartition ?? 'majority',
-      partitionWeights: rule.partitionWeights ?? 'nodes',
       leases: hasAutomaticLeases ? rule.leases : (rule.leases ?? false),
       regions: rule.regions,
       acceptsLimits: rule.acceptsLimits ?? false,

@@ -227,10 +227,10 @@ function decisionLines(answer: ExplainedAnswer): string[] {
   ]
 }
 
-function partitionText({ policy, weights, weight }: PartitionInspection): string {
+function partitionText({ policy, weight }: PartitionInspection): string {
   const percent = Math.round(100 * weight)
   const which = policy === 'fair' ? ' for a key that was refused, and all for other keys' : ''
-  return `network split: this side may use ${percent} % of the limits${which} (${policy}, by ${weights})`
+  return `network split: this side may use ${percent} % of the limits${which} (${policy})`
 }
 
 interface ExplainedAnswer {

@@ -76,8 +76,6 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
     definition.adapt !== undefined && 'The limit is never lowered by adapt.',
     (regions !== undefined || definition.regionLimits !== undefined) &&
       'All nodes are in one region, and limits per region are left out.',
-    definition.partitionWeights === 'demand' &&
-      'All nodes have equal weights, as partition_weights: demand gives them under an even demand.',
   ].filter((note) => note !== false)
   return { label: `${what} of ${file}`, limitTexts: limits.map(renderLimit), counter, cost, notes }
 }

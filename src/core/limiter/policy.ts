@@ -49,12 +49,6 @@ export type OnPartition = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
 
 /**
- * How members are weighed in a partition: equally or by demand; see
- * `cluster/partition/weight-tables.ts`.
- */
-export type PartitionWeights = 'nodes' | 'demand'
-
-/**
  * How many tokens a key may get above its limits: a number, or a percentage of its smallest burst. With
  * `isPerNode`, each node other than the owner may admit that number.
  */
@@ -71,8 +65,6 @@ export interface Rule {
   readonly limits: readonly LimitPolicy[]
   /** Default: `majority`. */
   readonly onPartition?: OnPartition
-  /** Default: `nodes`. */
-  readonly partitionWeights?: PartitionWeights
   /**
    * Whether the owner of a hot key issues leases to other nodes. Default: automatic ones, which are
    * small, while a fast limit is far from being reached.

@@ -50,10 +50,7 @@ export class AnswerBuilder {
     return this.#replica.membership.linkedPeers().length > 0 ? 'replica' : 'local'
   }
 
-  /**
-   * Also counts an admitted check as demand, which may determine this node's partition weight.
-   * `share`: the share of the limit that the decision used. Undefined if another node decided.
-   */
+  /** `share`: the share of the limit that the decision used. Undefined if another node decided. */
   build(
     { action, state, cost, owner }: RemoteCheck,
     decision: Decision,
@@ -61,9 +58,6 @@ export class AnswerBuilder {
     nowMs: number,
     share?: LimitShare,
   ): Answer {
-    const isDemand = action === 'check' && cost > 0 && decision.type === 'allowed'
-    if (isDemand && state.rule.partitionWeights === 'demand')
-      this.#replica.weightTables.recordDemand()
     const policy = state.rule.limits[decision.limit] as LimitPolicy
     const amongMembers = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
     const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
@@ -87,7 +81,8 @@ export class AnswerBuilder {
       limitIndex: decision.limit,
       delayMs: isDelayed ? decision.delayMs : undefined,
     }
-    if (isDemand && state.hasPermits) Object.assign(answer, { permit: true })
+    const takesTokens = action === 'check' && cost > 0 && decision.type === 'allowed'
+    if (takesTokens && state.hasPermits) Object.assign(answer, { permit: true })
     const adapt = this.#modifiers.adaptationOf(state)
     return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
@@ -175,7 +170,7 @@ export class AnswerBuilder {
   /** Tokens above the limit that all sides of a split together may admit, by the rule's policy. */
   #partitionOvershoot({ rule }: RuleState, limit: LimitPolicy, nowMs: number): number {
     const policy = rule.regions === 'each' ? 'open' : (rule.onPartition ?? DEFAULT_ON_PARTITION)
-    const reachable = this.#replica.reachability.reachableAsOwner(nowMs, rule.partitionWeights)
+    const reachable = this.#replica.reachability.reachableAsOwner(nowMs)
     const { isLarge } = this.#replica.membership.mode
     return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs, isLarge)
   }

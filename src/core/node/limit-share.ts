@@ -52,8 +52,8 @@ export function limitShare(
   const { self } = membership
   const allMembersReachable = membership.unreachable(nowMs).size === 0
   if (allMembersReachable && owner === self.id && self.state !== 'joining') return FULL_SHARE
-  const { onPartition = DEFAULT_ON_PARTITION, partitionWeights } = state.rule
-  const reachable = reachability.reachableFor(owner, nowMs, partitionWeights)
+  const { onPartition = DEFAULT_ON_PARTITION } = state.rule
+  const reachable = reachability.reachableFor(owner, nowMs)
   const limit = partitionLimit(onPartition, reachable)
   const isRecent = limit.type !== 'unpartitioned' && reachable.partitionedForMs < RECENT_MS
   return { allMembersReachable, limit, isRecent }

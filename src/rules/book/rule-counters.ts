@@ -280,11 +280,8 @@ function addTierLimits(
 const UNUSED_LIMITS = [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }]
 
 /** The policy of a rule for network splits, for all its counters. */
-function partitionFields({ onPartition, partitionWeights }: RuleDefinition) {
-  return {
-    ...(onPartition !== undefined && { onPartition }),
-    ...(partitionWeights !== undefined && { partitionWeights }),
-  }
+function partitionFields({ onPartition }: RuleDefinition): Pick<Rule, 'onPartition'> {
+  return onPartition === undefined ? {} : { onPartition }
 }
 
 /** The settings of who decides keys, for all its counters. */

@@ -1,9 +1,4 @@
-import type {
-  Algorithm,
-  LimitPolicy,
-  OnPartition,
-  PartitionWeights,
-} from '../../core/limiter/policy.ts'
+import type { Algorithm, LimitPolicy, OnPartition } from '../../core/limiter/policy.ts'
 import {
   type AdaptDefinition,
   type HeaderFamily,
@@ -72,7 +67,6 @@ interface RuleDefaults {
   readonly algorithm: string
   readonly mode?: Mode
   readonly on_partition?: OnPartition
-  readonly partition_weights?: PartitionWeights
   readonly headers?: HeaderFamily
   readonly loose_paths?: boolean
 }
@@ -98,7 +92,6 @@ function compileRule(
   const { name, description, match, key, on_missing_key: missing = 'deny', block } = rule
   const headers = rule.headers ?? defaults.headers
   const onPartition = rule.on_partition ?? inheritedPolicy(rule, defaults.on_partition)
-  const partitionWeights = rule.partition_weights ?? defaults.partition_weights
   const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? false
   const overshoot = parseOvershoot(rule.overshoot)
   return {
@@ -108,7 +101,6 @@ function compileRule(
     ...(headers !== undefined && { headers }),
     ...(rule.priority !== undefined && { priority: rule.priority }),
     ...(onPartition !== undefined && { onPartition }),
-    ...(partitionWeights !== undefined && { partitionWeights }),
     cost: rule.cost ?? 1,
     ...(overshoot !== undefined && { overshoot }),
     ...(rule.leases !== undefined && { leases: rule.leases }),

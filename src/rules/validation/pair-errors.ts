@@ -164,7 +164,6 @@ function settingsOf({ rule, written, path }: Pick<RuleInFile, 'rule' | 'written'
     ['envoy_budgets', 'match', rule.match?.domain !== undefined],
     ['fair', 'on_partition', written.on_partition === 'fair'],
     ['on_partition', 'on_partition', hasPolicy && !isPolicyInForce],
-    ['on_partition', 'partition_weights', written.partition_weights === 'demand'],
   ]
   return properties.flatMap(([feature, property, isSet]) => {
     return isSet ? [{ feature, path: [...path, property] }] : []

@@ -69,14 +69,6 @@ const TiersCountSchema = Type.Enum(['apart', 'together'], {
   default: 'apart',
 })
 
-const PartitionWeightsSchema = Type.Enum(['nodes', 'demand'], {
-  type: 'string',
-  title: 'one of nodes and demand',
-  description:
-    'The weight of members in a network split. nodes (the default): all are equal. demand: by the number of checks that they allowed before the split.',
-  default: 'nodes',
-})
-
 const ModeSchema = Type.Enum([...MODES], {
   type: 'string',
   title: 'one of enforce, shadow and off',
@@ -312,7 +304,6 @@ function ruleSchema<L extends TSchema>(limits: L) {
       headers: Type.Optional(HeadersSchema),
       priority: Type.Optional(PrioritySchema),
       on_partition: Type.Optional(OnPartitionSchema),
-      partition_weights: Type.Optional(PartitionWeightsSchema),
       overshoot: Type.Optional(OvershootSchema),
       leases: Type.Optional(LeasesSchema),
       regions: Type.Optional(RegionsSchema),
@@ -375,13 +366,11 @@ function defaultsSchema() {
       ),
       mode: Type.Optional(ModeSchema),
       on_partition: Type.Optional(OnPartitionSchema),
-      partition_weights: Type.Optional(PartitionWeightsSchema),
       headers: Type.Optional(HeadersSchema),
       loose_paths: Type.Optional(LoosePathsSchema),
     },
     {
-      title:
-        'a mapping with algorithm, mode, on_partition, partition_weights, headers and loose_paths',
+      title: 'a mapping with algorithm, mode, on_partition, headers and loose_paths',
       description: 'Defaults for rules and limits that do not set these values.',
       additionalProperties: false,
     },

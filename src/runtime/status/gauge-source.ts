@@ -14,7 +14,7 @@ export function createGaugeSource(driver: Driver): GaugeSource {
     keyCount: () => [...limiter.rules].reduce((keys, { store }) => keys + store.table.keyCount, 0),
     usedRatios: () => usedRatios(limiter, nowMs()),
     peersByState: () => countPeersByState(membership),
-    partitionWeight: (weights) => partitionWeight(replica, weights, nowMs()),
+    partitionWeight: () => partitionWeight(replica, nowMs()),
     hasLostCopies: () => replica.lostCopies.members.length > 0,
     isRefused: () => replica.refusals.isReported,
     clockOffsetsMs: () => clockOffsetsMs(replica),

@@ -115,11 +115,11 @@ export function rolloutOfKey({ rollout, isCanary }: KeyGroup): RolloutOfKey {
 }
 
 function partitionInspection(
-  { onPartition = DEFAULT_ON_PARTITION, partitionWeights = 'nodes' }: Rule,
+  { onPartition = DEFAULT_ON_PARTITION }: Rule,
   { reachability, membership }: Node['replica'],
   nowMs: number,
 ): NonNullable<KeyInspection['partition']> {
-  const reachable = reachability.reachableFor(membership.self.id, nowMs, partitionWeights)
+  const reachable = reachability.reachableFor(membership.self.id, nowMs)
   const weight = limitFraction(partitionLimit(onPartition, reachable), true)
-  return { policy: onPartition, weights: partitionWeights, weight }
+  return { policy: onPartition, weight }
 }

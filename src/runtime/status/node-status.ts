@@ -1,9 +1,5 @@
 import type { NodeDescription, Settings } from '../../../cluster/message.ts'
-import {
-  limitFraction,
-  type PartitionWeights,
-  partitionLimit,
-} from '../../../cluster/partition/partition-policy.ts'
+import { limitFraction, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../../cluster/replica.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
@@ -82,13 +78,9 @@ export function nodeStatus(
 }
 
 /** Fraction of the limits that this node may admit now. It is 1 while there is no partition. */
-export function partitionWeight(
-  { reachability, membership }: Replica,
-  weights: PartitionWeights,
-  nowMs: number,
-): number {
+export function partitionWeight({ reachability, membership }: Replica, nowMs: number): number {
   return limitFraction(
-    partitionLimit('share', reachability.reachableFor(membership.self.id, nowMs, weights)),
+    partitionLimit('share', reachability.reachableFor(membership.self.id, nowMs)),
   )
 }
 

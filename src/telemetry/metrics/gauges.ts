@@ -1,6 +1,5 @@
 import type { Gauge } from 'prom-client'
 import type { MemberState } from '../../../cluster/message.ts'
-import type { PartitionWeights } from '../../../cluster/partition/partition-policy.ts'
 import type { MetricRegistry } from './metric-registry.ts'
 import type { MetricName } from './metric-texts.ts'
 
@@ -20,7 +19,7 @@ export interface GaugeSource {
   /** Number of other members by state. Must contain every state that is shown, also with 0. */
   peersByState(): ReadonlyMap<MemberState, number>
   /** 1 while all live members are reachable. */
-  partitionWeight(weights: PartitionWeights): number
+  partitionWeight(): number
   /** See `LostCopies`. */
   hasLostCopies(): boolean
   /** See `Refusals`. */
@@ -49,12 +48,7 @@ export function registerGauges(registry: MetricRegistry, source: GaugeSource): v
   add('rate_limiter_peers', ['state'], (peers, values) => {
     for (const [state, count] of values.peersByState()) peers.set({ state }, count)
   })
-  add('rate_limiter_partition_weight', [], (weight, values) =>
-    weight.set(values.partitionWeight('nodes')),
-  )
-  add('rate_limiter_partition_demand_weight', [], (weight, values) =>
-    weight.set(values.partitionWeight('demand')),
-  )
+  add('rate_limiter_partition_weight', [], (weight, values) => weight.set(values.partitionWeight()))
   add('rate_limiter_copies_lost', [], (lost, values) => lost.set(Number(values.hasLostCopies())))
   add('rate_limiter_refused', [], (refused, values) => refused.set(Number(values.isRefused())))
   const labels = ['node', 'release', 'protocol']

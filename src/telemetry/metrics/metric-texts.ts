@@ -22,9 +22,7 @@ export const METRIC_TEXTS = {
   rate_limiter_used_ratio:
     'The highest share of its limit that a key has in use, of a sample of keys. Above 1, the nodes have admitted more than the limit, or a key has debts.',
   rate_limiter_peers: 'Number of other members by state.',
-  rate_limiter_partition_weight:
-    'Share of the limits that this node may use, by number of members.',
-  rate_limiter_partition_demand_weight: 'Share of the limits that this node may use, by demand.',
+  rate_limiter_partition_weight: 'Share of the limits that this node may use in a split.',
   rate_limiter_member_info:
     'The release and the protocol version of each node in the ring; always 1.',
   rate_limiter_member_region_info: 'The region of each node in the ring that has one; always 1.',

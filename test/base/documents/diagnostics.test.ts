@@ -384,7 +384,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     'partition_policy_unused',
     limit('{ rate: 5/s, per: region }]\n    on_partition: closed #'),
     `${AT}:5:19`,
-    ': remove one of the two',
+    ': remove it',
   ],
   [
     'delay_not_sent',

@@ -3,7 +3,6 @@ import { GossipSchedule } from '../../../cluster/gossip/gossip-schedule.ts'
 import { Gossiper } from '../../../cluster/gossip/gossiper.ts'
 import { Heartbeats } from '../../../cluster/gossip/heartbeats.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
-import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import type { ReplicatedState } from '../../../cluster/replicated-state.ts'
 import { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
@@ -25,8 +24,7 @@ function createGossiper() {
   const state = {} as ReplicatedState
   const schedule = new GossipSchedule(state, random, GOSSIP_MS, NOW_MS)
   const replicaSets = new ReplicaSets(membership, GOSSIP_MS)
-  const weightTables = new PartitionWeightTables(membership, outbox)
-  const heartbeats = new Heartbeats(membership, weightTables, outbox, seededRandom(1))
+  const heartbeats = new Heartbeats(membership, outbox, seededRandom(1))
   const gossiper = new Gossiper(membership, schedule, heartbeats, replicaSets, outbox)
   /** The recipients of this message. */
   const publish = (counts: Counts) => {

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import { Heartbeats } from '../../../cluster/gossip/heartbeats.ts'
 import type { HeartbeatMessage } from '../../../cluster/message.ts'
 import { Outbox } from '../../../cluster/outbox.ts'
-import { PartitionWeightTables } from '../../../cluster/partition/weight-tables.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { memberRecord, n2, n3 } from '../../support/core/nodes.ts'
@@ -22,8 +21,7 @@ const HEARTBEAT: HeartbeatMessage = {
 function createHeartbeats() {
   const membership = tableOf(memberRecord(n2), memberRecord(n3))
   const outbox = new Outbox()
-  const weightTables = new PartitionWeightTables(membership, outbox)
-  const heartbeats = new Heartbeats(membership, weightTables, outbox, seededRandom(1))
+  const heartbeats = new Heartbeats(membership, outbox, seededRandom(1))
   const link = (id: NodeId, nowMs = NOW_MS) => {
     membership.onLinkUp(id, nowMs)
     heartbeats.onLinkUp(id, nowMs)

@@ -75,39 +75,6 @@ describe('one side of a partition', () => {
   })
 })
 
-describe('one side of a partition with weights by demand', () => {
-  const side = (reached: number, partitionedForMs: number) => {
-    return { reached: 1, members: 3, partitionedForMs, demandShare: { reached, members: 3_000 } }
-  }
-
-  test.each([
-    ['majority', 2_100, before, 0.7],
-    ['majority', 2_100, after, 1],
-    ['majority', 1_500, after, 0.5],
-    ['share', 2_100, after, 0.7],
-    ['open', 200, after, 1],
-    ['closed', 2_100, before, 1],
-    ['closed', 900, after, 0],
-  ] as const)('%s: %d parts of 3,000 after %d ms may admit %d', (policy, parts, ms, weight) => {
-    expect(limitFraction(partitionLimit(policy, side(parts, ms)))).toBeCloseTo(weight)
-  })
-
-  test('has no limitation while all members are reachable, whatever their weights', () => {
-    const reachable = {
-      reached: 3,
-      members: 3,
-      partitionedForMs: 0,
-      demandShare: { reached: 9, members: 10 },
-    }
-    expect(partitionLimit('share', reachable)).toEqual({ type: 'unpartitioned' })
-  })
-
-  test('may have almost no weight besides the owner, which admitted everything until it noticed', () => {
-    const rate = { tokensPerMs: 0.1, burst: 100 }
-    expect(overshootBound('share', side(2_100, 60_000), rate, 500)).toBe(300 + 2 * 75)
-  })
-})
-
 describe('the overshoot bound of a partition', () => {
   const rate = { tokensPerMs: 0.1, burst: 100 }
 

@@ -57,11 +57,6 @@ function levelsFrame(meters: number[], entries: number[]): Uint8Array {
   return packed([1, 6, [[], []], [['rule', meters, entries]], []])
 }
 
-/** A weight table. */
-function weightsFrame(members: string[], parts: number[]): Uint8Array {
-  return packed([1, 8, [[1, members, parts]]])
-}
-
 function forwardOf(checks: readonly ForwardedCheck[], counts = NO_COUNTS): ForwardMessage {
   return { type: 'forward', sentMs: 1, view: 1, checks, counts }
 }
@@ -183,15 +178,8 @@ describe('invalid bytes', () => {
     ['levels of a hash beyond its word', levelsFrame([10, 1, 1_000], [1, 2 ** 32, 3, 4]), 'shape'],
     ['a negative level', levelsFrame([10, 1, 1_000], [1, 2, -3, 4]), 'shape'],
     ['a level that is no whole number', levelsFrame([10, 1, 1_000], [1, 2, 3.5, 4]), 'shape'],
-    ['weights without members', weightsFrame([], [500]), 'shape'],
-    ['a weight below the floor', weightsFrame(['n1', 'n2'], [1_801, 199]), 'shape'],
-    ['weights of more than there is', weightsFrame(['n1', 'n2'], [1_800, 201]), 'shape'],
-    ['weights of one member twice', weightsFrame(['n1', 'n1'], [1_000, 1_000]), 'shape'],
-    [
-      'more tables of weights than a node holds',
-      packed([1, 8, Array(5).fill([0, [], []])]),
-      'shape',
-    ],
+    ['the reserved kind 8', packed([2, 8, [[1, ['n1'], [1_000]]]]), 'version'],
+    ['the reserved kind 9', packed([2, 9, 1, 0, 2, [[], []]]), 'version'],
     ['text for a number', packed([1, 1, '0', []]), 'shape'],
     ['nil for a number', packed([1, 1, null, []]), 'shape'],
   ])('are malformed: %s', (_, bytes, reason) => {

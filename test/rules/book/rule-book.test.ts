@@ -11,7 +11,7 @@ const NOON = Date.parse('2026-11-21T12:00:00Z')
 
 const book = parseRules(
   `version: 1
-defaults: { algorithm: sliding-window, mode: enforce, on_partition: share, partition_weights: demand, headers: both }
+defaults: { algorithm: sliding-window, mode: enforce, on_partition: share, headers: both }
 tiers:
   free: { limits: [{ rate: 100/m }] }
   premium: { limits: [{ rate: 1000/m }, { rate: 100000/d }] }
@@ -31,7 +31,6 @@ rules:
     mode: shadow
     headers: none
     on_partition: closed
-    partition_weights: nodes
     drain_on_deny: true
     block: 5m
     cost: 2
@@ -118,10 +117,7 @@ describe('the counters', () => {
     const policies = new Map(book.coreRules.map((rule) => [rule.name, rule.onPartition]))
     expect(policies.get('per-api-key@free')).toBe('share')
     expect(policies.get('login')).toBe('closed')
-    const weights = new Map(book.coreRules.map((rule) => [rule.name, rule.partitionWeights]))
-    expect(weights.get('per-api-key@free')).toBe('demand')
-    expect(weights.get('login')).toBe('nodes')
-    expect(weights.get(blockCounterName('login'))).toBe('nodes')
+    expect(policies.get(blockCounterName('login'))).toBe('closed')
   })
 })
 

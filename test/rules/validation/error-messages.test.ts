@@ -211,7 +211,7 @@ describe('the error messages of overrides and other fields', () => {
     ['cost: 0', 'cost must be a whole number from 1 to'],
     ['headers: draft-10', 'headers must be one of draft-11, draft-12'],
     ['on_partition: minority', 'on_partition must be one of'],
-    ['partition_weights: load', 'partition_weights must be one of nodes and demand, not "load"'],
+    ['partition_weights: demand', 'unknown property "partition_weights"'],
   ])('%s', (fields, message) => {
     expect(problemsOf(rule(`${ONE}\n    ${fields}`))).toContain(message)
   })

@@ -192,6 +192,18 @@ describe('a saved experiment', () => {
     expect(before.traceHash).toMatch(/^[0-9a-f]{8}$/)
   })
 
+  test('may have the settings local and partitionWeights of release 0.8.0, which have no effect', async () => {
+    for (const settings of [{}, { local: true, partitionWeights: 'demand' }]) {
+      const rules = experiment.rules.map((rule) => ({ ...rule, ...settings }))
+      const ruleChanges = [{ atMs: 100, rule: rules[0] }]
+      writeFileSync(file, JSON.stringify({ ...experiment, rules, ruleChanges }))
+      await sim('run', file, '--json')
+    }
+    const [now, before] = terminal.printed.map((line) => JSON.parse(line))
+    expect(before).toEqual(now)
+    expect(before.traceHash).toMatch(/^[0-9a-f]{8}$/)
+  })
+
   test.each([
     ['{', ':1:2 '],
     ['[]', ':1:1 the experiment must be a mapping with seed, nodes, rules'],

@@ -10,7 +10,7 @@ const TIMEOUT_MS = 600_000
 test('recorded runs of scenarios repeat exactly', { timeout: TIMEOUT_MS }, async () => {
   // The record names its scenarios, so that a new one does not change which are compared.
   const names = Array.from(readFileSync(RECORD, 'utf8').matchAll(/^\S+/gm), ([name]) => name)
-  expect(names).toHaveLength(20)
+  expect(names).toHaveLength(18)
   const lines = names.map((name) => {
     const { setting, experiment } = findScenario(name)
     return runRecord(name, experiment(1, setting))

@@ -18,10 +18,8 @@ import {
   type Message,
   type TraceContext,
   VERDICTS,
-  type WeightReport,
 } from '../../../cluster/message.ts'
 import { OVERSHOOT_STAGES } from '../../../cluster/overshoot/overshoot-message.ts'
-import { type WeightTable, weightsByDemand } from '../../../cluster/partition/weight-table.ts'
 import { WHOLE_SHARE } from '../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { FORWARD_STALE_MS } from '../../../cluster/routing/resource-limits.ts'
@@ -45,8 +43,6 @@ import {
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
-  WEIGHT_TABLES_MAX,
-  WEIGHTED_MEMBERS_MAX,
 } from '../../../cluster/wire/resource-limits.ts'
 import {
   type Counts,
@@ -222,19 +218,6 @@ function upTo<Item>(most: number, item: fc.Arbitrary<Item>): fc.Arbitrary<Item[]
   return fc.array(item, { maxLength: most, size: 'small' })
 }
 
-const report: fc.Arbitrary<WeightReport> = fc.record({
-  demand: word,
-  tables: upTo(WEIGHT_TABLES_MAX, fc.record({ version: word, digest: word })),
-})
-
-const demands = fc.array(fc.tuple(nodeId, fc.nat()), {
-  maxLength: WEIGHTED_MEMBERS_MAX,
-  size: 'small',
-})
-const table: fc.Arbitrary<WeightTable> = fc
-  .tuple(word, demands)
-  .map(([version, demand]) => weightsByDemand(version, new Map(demand)))
-
 const idCharacters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 function idText(minLength: number, maxLength = minLength): fc.Arbitrary<string> {
   return fc.string({ unit: fc.constantFrom(...idCharacters), minLength, maxLength })
@@ -318,7 +301,6 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     view: word,
     members,
     counts,
-    weightReport: fc.option(report, { nil: undefined }),
   }),
   heartbeat: fc.record({
     type: fc.constant('heartbeat' as const),
@@ -327,7 +309,6 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     view: word,
     needsSignOfLife: fc.boolean(),
     gossipSequence: whole,
-    weightReport: fc.option(report, { nil: undefined }),
     contacts: fc.option(
       fc.array(fc.tuple(word, word), { maxLength: 20 }).map((pairs) => pairs.flat()),
       { nil: undefined },
@@ -393,10 +374,6 @@ export const messages: { readonly [Type in Message['type']]: fc.Arbitrary<Messag
     rules: text(RULES_VERSION_BYTES_MAX),
     gossipIntervalMs: whole,
     fanout: whole,
-  }),
-  weights: fc.record({
-    type: fc.constant('weights' as const),
-    tables: upTo(WEIGHT_TABLES_MAX, table),
   }),
   'entry-writes': fc.record({
     type: fc.constant('entry-writes' as const),

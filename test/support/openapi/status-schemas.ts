@@ -162,9 +162,7 @@ export const InspectionBody = Type.Object({
   rollout: Type.Optional(Type.Object({ id: Type.String(), canary: Type.Boolean() })),
   hash: Type.String(),
   owners: texts,
-  partition: Type.Optional(
-    Type.Object({ policy: Type.String(), weights: Type.String(), weight: Type.Number() }),
-  ),
+  partition: Type.Optional(Type.Object({ policy: Type.String(), weight: Type.Number() })),
   limits: Type.Array(LimitInspection),
   perRegion: optionalFlag,
   inRegion: Type.Optional(Type.Object({ owners: texts, limits: Type.Array(LimitInspection) })),

@@ -56,7 +56,7 @@ const GAUGES: GaugeSource = {
       ['active', 2],
       ['dead', 0],
     ]),
-  partitionWeight: (weights) => (weights === 'nodes' ? 2 / 3 : 0.1),
+  partitionWeight: () => 2 / 3,
   members: () => [{ name: 'n2', release: '0.1.0', protocolVersion: 1, region: 'eu' }],
   allotments: () => ({ held: 0, keys: 0 }),
   hasLostCopies: () => false,
@@ -413,7 +413,6 @@ test('cluster events are counted', async () => {
     'rate_limiter_peers{state="active"}': 2,
     'rate_limiter_peers{state="dead"}': 0,
     rate_limiter_partition_weight: 2 / 3,
-    rate_limiter_partition_demand_weight: 0.1,
     'rate_limiter_clock_offset_seconds{peer="n2"}': -0.012,
     'rate_limiter_clock_offset_seconds{peer="n3"}': 0.25,
   })

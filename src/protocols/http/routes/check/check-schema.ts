@@ -7,7 +7,7 @@ import {
   MAX_WAIT_MS,
   type RejectionCode,
 } from '../../../../core/limiter/check.ts'
-import type { OnPartition, PartitionWeights } from '../../../../core/limiter/policy.ts'
+import type { OnPartition } from '../../../../core/limiter/policy.ts'
 import { MODES, type Mode } from '../../../../rules/definition.ts'
 import {
   type AnswerReason,
@@ -363,7 +363,6 @@ const ExplanationBody = Type.Object({
       partition: Type.Optional(
         Type.Object({
           policy: oneOf<OnPartition>('majority', 'share', 'open', 'closed', 'fair'),
-          weights: oneOf<PartitionWeights>('nodes', 'demand'),
           weight: Type.Number(),
         }),
       ),

@@ -3,7 +3,7 @@ import { READY_MS } from '../../../sim/engine/experiment.ts'
 import { replay } from '../../../sim/engine/replay.ts'
 import { START_MS } from '../../../sim/engine/simulation.ts'
 import { findScenario } from '../../../sim/scenarios/all.ts'
-import { AT_MS, SPLIT_MS } from '../../../sim/scenarios/splits-by-demand.ts'
+import { AT_MS, SPLIT_MS } from '../../../sim/scenarios/cut-off-clients.ts'
 
 /**
  * The share of checks that were refused while the clients could not reach the owner. The demand is
@@ -20,14 +20,14 @@ function wronglyRefused(name: string, seed: number): number {
 }
 
 describe.each([
-  ['clients-cut-off-3', 0.5, 0.12],
-  ['clients-cut-off-10', 0.4, 0.12],
-])('%s: if a split separates all clients from the owner', (name, atLeast, atMost) => {
-  test.each([1, 2, 3])('the share of wrong refusals matches the weights, seed %d', (seed) => {
-    const [nodes, demand] = [`${name}-nodes`, `${name}-demand`].map((one) =>
-      wronglyRefused(one, seed),
-    )
-    expect(nodes).toBeGreaterThan(atLeast)
-    expect(demand).toBeLessThan(atMost)
-  })
+  ['clients-cut-off-3', 0.5],
+  ['clients-cut-off-10', 0.4],
+])('%s: if a split separates all clients from the owner', (name, atLeast) => {
+  test.each([1, 2, 3])(
+    'share refuses many checks within the limit, and fair none, seed %d',
+    (seed) => {
+      expect(wronglyRefused(`${name}-share`, seed)).toBeGreaterThan(atLeast)
+      expect(wronglyRefused(`${name}-fair`, seed)).toBe(0)
+    },
+  )
 })
