@@ -35,16 +35,7 @@ export interface SplitVerdict {
   readonly lostAtOneNodePercent: number
 }
 
-interface ReportPart {
-  /** Programs may read it, but people see the same numbers elsewhere in the report. */
-  readonly isOnlyInJson?: boolean
-}
-
-export function isShown({ isOnlyInJson }: ReportPart): boolean {
-  return !isOnlyInJson
-}
-
-export interface Finding extends ReportPart {
+export interface Finding {
   /** What the text is about, such as a policy. */
   readonly subject?: string
   readonly text: string
@@ -68,11 +59,10 @@ export interface Figure {
   readonly spec: ChartSpec
 }
 
-export interface Table extends ReportPart {
+export interface Table {
   readonly title: string
   readonly caption?: string
-  /** Programs find a column by its `label`, which never changes. People see `heading`, if there is one. */
-  readonly columns: readonly { readonly label: string; readonly heading?: string }[]
+  readonly columns: readonly { readonly label: string }[]
   /** One cell per column. Numbers are printed unchanged, with thousands separators. */
   readonly rows: readonly (readonly Cell[])[]
 }

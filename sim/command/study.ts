@@ -1,7 +1,7 @@
 import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { alignColumns, renderTable } from '../../src/base/terminal/table.ts'
 import type { Terminal } from '../../src/base/terminal/terminal.ts'
-import { type Finding, isShown, type Report, type Table } from '../charts/report.ts'
+import { type Finding, type Report, type Table } from '../charts/report.ts'
 import { nodeCount, type OwnCluster } from '../studies/forecast/own-cluster.ts'
 import type { Study, StudyOptions, StudyProgress } from '../studies/study.ts'
 import { withSizeWarning } from '../studies/supported-size.ts'
@@ -62,8 +62,7 @@ function progressTo(screen: CommandContext['screen']): StudyProgress {
 }
 
 function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'>): string[] {
-  const { title, lead, facts, tables, method = [] } = report
-  const findings = report.findings?.filter(isShown) ?? []
+  const { title, lead, findings = [], facts, tables, method = [] } = report
   const paragraph = (text: string) => alignColumns([[text]], terminal.columns)
   const findingLines = ({ subject, text, code }: Finding, index: number) => [
     ...(subject === undefined && findings[index - 1]?.subject !== undefined ? [''] : []),
@@ -74,7 +73,7 @@ function reportLines(report: Report, terminal: Pick<Terminal, 'bold' | 'columns'
     [terminal.bold(title), ...paragraph(lead)],
     findings.filter(({ isConclusion }) => !isConclusion).flatMap(findingLines),
     facts.map(({ label, value }) => `${label}: ${value}`),
-    ...tables.filter(isShown).map((table) => tableLines(table, terminal)),
+    ...tables.map((table) => tableLines(table, terminal)),
     method.length === 0 ? [] : [terminal.bold('Method'), ...method.flatMap(paragraph)],
     findings.filter(({ isConclusion }) => isConclusion).flatMap(findingLines),
   ]
@@ -85,7 +84,7 @@ function tableLines(
   { title, columns, rows }: Table,
   terminal: Pick<Terminal, 'bold' | 'columns'>,
 ): string[] {
-  const headings = columns.map(({ label, heading = label }) => heading)
+  const headings = columns.map(({ label }) => label)
   const text = (cell: string | number) =>
     typeof cell === 'number' ? cell.toLocaleString('en-US') : cell
   const cells = rows.map((row) => row.map(text))

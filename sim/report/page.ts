@@ -3,7 +3,6 @@ import {
   type Fact,
   type Figure,
   type Finding,
-  isShown,
   type Report,
   type Table,
 } from '../charts/report.ts'
@@ -50,10 +49,10 @@ ${pageStyle()}
 <main>
 <h1>${escapeHtml(title)}</h1>
 <p class="lead">${escapeHtml(lead)}</p>
-${findings.filter(isShown).map(findingParagraph).join('\n')}
+${findings.map(findingParagraph).join('\n')}
 ${factList(facts)}
 ${figures.map((figure, index) => figureSection(figure, drawings[index] as Drawing)).join('\n')}
-${tables.filter(isShown).map(tableSection).join('\n')}
+${tables.map(tableSection).join('\n')}
 <section>
 <h2>Method</h2>
 ${method.map((text) => `<p class="caption">${escapeHtml(text)}</p>`).join('\n')}
@@ -116,8 +115,8 @@ const PHONE_CELL = { fontPx: 13, paddingPx: 5 }
 
 /** Whether a table fits a phone if its cells are broken at every space. */
 function fitsPhone({ columns, rows }: Table): boolean {
-  const widths = columns.map(({ label, heading = label }, index) => {
-    const texts = [heading, ...rows.map((row) => cellText(row[index] ?? ''))]
+  const widths = columns.map(({ label }, index) => {
+    const texts = [label, ...rows.map((row) => cellText(row[index] ?? ''))]
     const words = texts.flatMap((text) => text.split(' '))
     return words.reduce((widest, word) => Math.max(widest, textWidth(word, PHONE_CELL.fontPx)), 0)
   })
@@ -129,13 +128,10 @@ function fitsPhone({ columns, rows }: Table): boolean {
 function tableSection(table: Table): string {
   const { title, caption, columns, rows } = table
   const isStacked = !fitsPhone(table)
-  const labels = columns.map(({ label, heading = label }) =>
-    isStacked ? ` data-label="${escapeHtml(heading)}"` : '',
-  )
+  const labels = columns.map(({ label }) => (isStacked ? ` data-label="${escapeHtml(label)}"` : ''))
   const sides = columns.map((_, index) => (NUMBER.test(`${rows[0]?.[index]}`) ? 'right' : 'left'))
   const heads = columns.map(
-    ({ label, heading = label }, index) =>
-      `<th scope="col" class="${sides[index]}">${escapeHtml(heading)}</th>`,
+    ({ label }, index) => `<th scope="col" class="${sides[index]}">${escapeHtml(label)}</th>`,
   )
   const body = rows.map((row) => {
     const cells = row.map(

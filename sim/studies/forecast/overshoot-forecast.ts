@@ -36,8 +36,6 @@ const HOUR_MS = 3_600_000
 const DEFAULT_RUN_MS = 30_000
 /** An overshoot is advised or offered only if it saves a further such share of calm checks from waiting. */
 const GAIN_MIN = 0.15
-/** The released name of a column in JSON. */
-const BUSY_LABEL = 'of the demand'
 
 /** An overshoot, as far as it is in force. */
 interface Value {
@@ -301,19 +299,15 @@ function debtText(ms: number): string {
 }
 
 function tableOfRows(title: string, rows: readonly Row[], isRange: boolean, busy: string): Table {
-  const table = tableOf({ title }, rows, {
+  return tableOf({ title }, rows, {
     overshoot: ({ value }) => written(value),
     ...(isRange && { nodes: ({ nodes }: Row) => nodes }),
     'of calm keys': ({ calmWaiting }) => formatPercent(calmWaiting),
-    [BUSY_LABEL]: ({ demandWaiting }) => formatPercent(demandWaiting),
+    [`of ${busy}`]: ({ demandWaiting }) => formatPercent(demandWaiting),
     'largest excess': ({ excess }) => excess,
     'refusal by debt': ({ debtMs }) => debtText(debtMs),
     'at worst': ({ boundDebtMs }) => debtText(boundDebtMs),
   })
-  const columns = table.columns.map(({ label }) =>
-    label === BUSY_LABEL ? { label, heading: `of ${busy}` } : { label },
-  )
-  return { ...table, columns }
 }
 
 function sizesFigure(rows: readonly Row[], values: readonly Value[]): Figure {

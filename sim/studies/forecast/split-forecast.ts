@@ -108,7 +108,6 @@ export function forecastSplit(
     findings: [
       ...unreached.findings,
       findingOf(cluster, first, who),
-      ...others.map((other) => ({ ...findingOf(cluster, other, who), isOnlyInJson: true })),
       whyFinding(cluster, judged, first),
       ...healthyFindings(cluster, healthy),
       ...warnings(cluster).map((text) => ({ text })),
@@ -116,7 +115,7 @@ export function forecastSplit(
     ],
     facts: [],
     figures: figuresOf([first, ...others], cluster, who, unreached),
-    tables: [resultsTable([...outcomes, healthy]), policiesTable([first, ...others, healthy], who)],
+    tables: [policiesTable([first, ...others, healthy], who)],
     method: methodOf(cluster, seeds),
   }
 }
@@ -211,15 +210,17 @@ function findingOf({ rule, demand }: OwnCluster, outcome: Outcome, who: string):
       ? 'none of its requests, even'
       : `${lostAtAllNodesPercent}% of its requests, or ${lostAtOneNodePercent}%`
   const count = (measure: keyof WrongDecisions) => formatNumber(averageOf(outcome, measure), 6)
-  const above = countsOf(outcome, 'demand', 'aboveLimit')
-  const range = new Set(above).size > 1 ? ` (${rangeText(above)})` : ''
+  const range = (measure: keyof WrongDecisions) => {
+    const counts = countsOf(outcome, 'demand', measure)
+    return new Set(counts).size > 1 ? ` (${rangeText(counts)})` : ''
+  }
   const ofRefused =
     averageOf(outcome, 'refusedWrongly') > 1
-      ? ` ${count('refusedWrongly')} are refused wrongly.`
+      ? ` ${count('refusedWrongly')}${range('refusedWrongly')} are refused wrongly.`
       : ''
   return {
     subject: outcome.name,
-    text: `With ${policy} policy, ${who} gets ${aboveLimitPercent}% above its limit${demand.type === 'log' ? ', all keys together' : ''}: the limit allows ${count('allowed')} requests during the split, and ${count('aboveLimit')}${range} pass above it.${ofRefused} A key within its limit loses ${loses} if it keeps to one node of the smallest side.`,
+    text: `With ${policy} policy, ${who} gets ${aboveLimitPercent}% above its limit${demand.type === 'log' ? ', all keys together' : ''}: the limit allows ${count('allowed')} requests during the split, and ${count('aboveLimit')}${range('aboveLimit')} pass above it.${ofRefused} A key within its limit loses ${loses} if it keeps to one node of the smallest side.`,
   }
 }
 
@@ -327,22 +328,6 @@ function policiesTable(outcomes: readonly Outcome[], who: string): Table {
     'in percent': (outcome) => `${verdictOf(outcome).aboveLimitPercent}%`,
     'lost at all nodes': (outcome) => `${verdictOf(outcome).lostAtAllNodesPercent}%`,
     'lost at one node': (outcome) => `${verdictOf(outcome).lostAtOneNodePercent}%`,
-  })
-}
-
-/** Programs know its title, its labels and the order of its rows. */
-function resultsTable(outcomes: readonly Outcome[]): Table {
-  const title = 'Requests of the demand during the split'
-  const caption = 'The last row shows the same cluster and demand while nothing fails.'
-  const average = (measure: keyof WrongDecisions) => (outcome: Outcome) =>
-    roundTo(mean(countsOf(outcome, 'demand', measure)))
-  return tableOf({ title, caption, isOnlyInJson: true }, outcomes, {
-    policy: ({ name }) => name,
-    admitted: average('admitted'),
-    'above the limit': average('aboveLimit'),
-    'range above': (outcome) => rangeText(countsOf(outcome, 'demand', 'aboveLimit')),
-    'refused wrongly': average('refusedWrongly'),
-    'range refused': (outcome) => rangeText(countsOf(outcome, 'demand', 'refusedWrongly')),
   })
 }
 

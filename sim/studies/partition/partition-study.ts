@@ -156,14 +156,12 @@ function findingsOf(
   // Two nodes can admit the same check, so there may be more admissions than checks.
   const refused = ({ each }: SplitRuns) =>
     each.map(({ ideal, admitted }) => Math.max(0, ideal - admitted))
-  const findings = allowedLoads.map(({ policy, even, onOtherSide }, index): Finding => {
-    const above = overloads[index]?.run.each.map(({ overshoot }) => overshoot) ?? []
-    const honest = overloads[index]?.run.each.map((run) => run.honest) ?? []
-    const lost = honest.map((checks) => checks.refused)
-    const text = `${spreadText(above)} requests pass above the limit. The customer within the limit loses ${spreadText(lost)} of ${formatNumber(honest[0]?.requested ?? 0)}. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
-    return { subject: policy, text, isOnlyInJson: index > 0 }
-  })
-  return [...findings, ...(findings.length > 1 ? policyAdvice('majority') : [])]
+  const [{ policy, even, onOtherSide }] = allowedLoads as readonly [AllowedLoadRuns]
+  const runs = overloads[0]?.run.each ?? []
+  const above = runs.map(({ overshoot }) => overshoot)
+  const lost = runs.map(({ honest }) => honest.refused)
+  const text = `${spreadText(above)} requests pass above the limit. The customer within the limit loses ${spreadText(lost)} of ${formatNumber(runs[0]?.honest.requested ?? 0)}. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
+  return [{ subject: policy, text }, ...(allowedLoads.length > 1 ? policyAdvice('majority') : [])]
 }
 
 function factsOf(

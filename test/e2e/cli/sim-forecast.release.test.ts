@@ -77,6 +77,9 @@ test('real nodes in a split stay within the range of the forecast', async ({ ski
   }
 }, 600_000)
 
+const POLICY_TABLE =
+  'By policy: the requests of the greedy key, and what a key within its limit loses'
+
 const FLEET = { nodes: 12, minority: 4, keysPerS: 150 }
 const FLEET_RULES = `${RULES}  - { name: api, limits: [{ rate: 100/m }] }\n`
 /**
@@ -120,7 +123,7 @@ test('a real large cluster converges and splits roughly as the forecasts say', a
   )
   const split = forecastOf(
     `partition --rule majority --policy majority --split ${FLEET.nodes - FLEET.minority},${FLEET.minority} --for ${SPLIT_S}s --demand ${one.factor}x --seeds ${FLEET.nodes}`,
-    'Requests of the demand during the split',
+    POLICY_TABLE,
     0,
   )
   for (const [name, real, forecast, [lowest, highest]] of [
@@ -227,10 +230,8 @@ async function check(pools: readonly Pool[], rule: string, key: string): Promise
 
 function forecastRange(rulesFile: string, { policy, factor, measure }: Case): [number, number] {
   const options = `--rule ${policy} --policy ${policy} --split 2,1 --for ${SPLIT_S}s --demand ${factor}x`
-  const report = JSON.parse(
-    weir(`sim partition --rules ${rulesFile} ${options} --seeds ${SEEDS} --json`),
-  )
-  const column = measure === 'aboveLimit' ? 'range above' : 'range refused'
-  const [range] = columnOf(report, 'Requests of the demand during the split', column)
-  return `${range}`.split(' to ').map(Number) as [number, number]
+  const report = weir(`sim partition --rules ${rulesFile} ${options} --seeds ${SEEDS} --json`)
+  const words = measure === 'aboveLimit' ? 'pass above' : 'are refused wrongly'
+  const [, lowest, highest] = new RegExp(`\\((\\d+) to (\\d+)\\) ${words}`).exec(report) ?? []
+  return [Number(lowest), Number(highest)]
 }

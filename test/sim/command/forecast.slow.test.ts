@@ -63,7 +63,7 @@ async function reportOf(line: string): Promise<Report> {
 }
 
 function aboveLimit(report: Report): number[] {
-  return columnOf(report, 'Requests of the demand during the split', 'above the limit').map(Number)
+  return columnOf(report, report.tables[0]?.title ?? '', 'above the limit').map(Number)
 }
 
 if (runsAllCases()) {
@@ -78,7 +78,8 @@ if (runsAllCases()) {
     expect(fair).toBeLessThan(open / 2)
     expect(healthy).toBe(0)
     const text = report.findings?.map((one) => `${one.subject}: ${one.text}`).join('\n')
-    expect(text).toMatch(/^fair: .* loses none of its requests/m)
+    const lost = columnOf(report, report.tables[0]?.title ?? '', 'lost at one node')
+    expect(lost.slice(-2)).toEqual(['0%', '0%'])
     expect(text).toMatch(/^majority: With the default policy/)
     expect(text).toMatch(/API, choose fair.*\n.*logins.* choose share/)
   })
@@ -91,16 +92,17 @@ test('a split begins with the verdict on the policy of the rule, and the others 
   )
   const read = (name: string) => readFileSync(join(report, name), 'utf8')
   const json: Report = JSON.parse(read('report.json'))
-  // In the order of 0.7.0. The last row has no split, so it admits what the limit allows.
-  const admitted = columnOf(json, 'Requests of the demand during the split', 'admitted')
-  const [fair = 0, allowed = 0] = admitted.slice(-2).map(Number)
+  // The last row has no split, so it admits what the limit allows.
+  const admitted = columnOf(json, json.tables[0]?.title ?? '', 'admitted').map(Number)
+  const [fair = 0, allowed = 0] = [admitted[0], admitted.at(-1)]
   const percent = json.verdict?.aboveLimitPercent ?? 0
   expect(percent).toBeGreaterThan(50)
   expect(Math.abs(percent - 100 * (fair / allowed - 1))).toBeLessThan(2)
   for (const output of [terminal.printed.join(' ').replace(/\s+/g, ' '), read('index.html')]) {
     expect(output.match(/gets \S+ above its limit/g)).toEqual([`gets ${percent}% above its limit`])
     expect(output).toMatch(/With your policy.*Keep fair.*fair \(yours\).*majority/s)
-    expect(output).not.toMatch(/on_partition:|range above/)
+    expect(output).not.toContain('on_partition:')
+    for (const { title } of json.tables) expect(output).toContain(title)
   }
   expect(read('above-the-limit.svg')).toContain(`fair (yours): ${percent}% above`)
 })
@@ -319,10 +321,7 @@ test('a range of sizes compares overshoots for each node, with the refusal that 
   const seconds = column('refusal by debt').map((cell) => Number.parseFloat(`${cell}`))
   expect(Math.max(...seconds)).toBeGreaterThan(0)
   expect(column('largest excess')).toEqual(seconds.map((one) => Math.ceil(one * 20)))
-  expect(report.tables[1]?.columns).toContainEqual({
-    label: 'of the demand',
-    heading: 'of the busy key',
-  })
+  expect(report.tables[1]?.columns).toContainEqual({ label: 'of the busy key' })
   expect(report.findings?.at(-1)?.code).toBe('overshoot: 25%')
 })
 
