@@ -6,6 +6,7 @@ import { areTooLongForName } from '../../rules/book/rule-counters.ts'
 import type { LimitSet, RuleDefinition } from '../../rules/definition.ts'
 import type { OverrideShape, RuleShape, RulesShape } from '../../rules/validation/schema.ts'
 import { parseExpiry, parseTimestamp } from '../../rules/values/timestamp.ts'
+import { withValidBillingDays } from './stored-billing-days.ts'
 
 /** A part of a rules file that an operator sets at run time. It is stored and replicated as JSON. */
 export type LimitEntry = KeyEntry | HashedKeyEntry | RuleLimitsEntry | RuleEntry | TierEntry
@@ -74,7 +75,9 @@ export function parseEntry(value: string | null | undefined): LimitEntry | undef
   const { rule, name, tier, key = '', afterwards = [] } = entry as Readonly<Record<string, unknown>>
   const isKnown = typeof (rule ?? name ?? tier) === 'string' && typeof key === 'string'
   if (!isKnown || !Array.isArray(afterwards)) return undefined
-  return (name === undefined ? entry : withoutDeletedSettings(entry)) as LimitEntry
+  return withValidBillingDays(
+    name === undefined ? entry : withoutDeletedSettings(entry),
+  ) as LimitEntry
 }
 
 /**
