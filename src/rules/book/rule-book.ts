@@ -233,11 +233,6 @@ export class RuleBook {
     return new RuleBook(definition, { ...this.#options, version: undefined, mode })
   }
 
-  /** Overrides have only one form. */
-  withOverridesAsRules(_overridesAsRules: boolean): RuleBook {
-    return this
-  }
-
   /** The overrides whose keys another counter would count without them. */
   overridesCountedApart(): readonly OwnLimits[] {
     const hasOtherCounters = this.coreRules.some(
