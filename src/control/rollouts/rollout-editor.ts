@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto'
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../../rules/book/counter-name.ts'
 import { areTooLongForName, counterOfTier } from '../../rules/book/rule-counters.ts'
-import { isTiered } from '../../rules/definition.ts'
 import { parseDuration } from '../../rules/values/duration.ts'
 import { type ValidatedEntry, validateEntries } from '../managed/entry-validation.ts'
 import { findEntryWarnings } from '../managed/entry-warnings.ts'
@@ -12,7 +11,6 @@ import {
   isKeyEntry,
   type LimitEntry,
   type RuleLimitsEntry,
-  type Target,
   type TierEntry,
   targetOf,
 } from '../managed/limit-entry.ts'
@@ -95,7 +93,6 @@ export class RolloutEditor {
       change,
       seed: randomBytes(SEED_BYTES).toString('hex'),
       share: SHARE,
-      ...(this.#hasTiers(target) && { countsInTiers: true }),
       startMs: Math.max(this.#limits.nowMs(), changedMs),
       observeMs,
       author,
@@ -112,13 +109,6 @@ export class RolloutEditor {
         ? { type: 'edited', ...effects }
         : { ...(await this.#write(id, rollout)), ...effects }
     })
-  }
-
-  #hasTiers(target: Target): boolean {
-    return (
-      target.kind === 'tier' ||
-      this.#rollouts.records.rulesOf(target).some(({ limits }) => isTiered(limits))
-    )
   }
 
   async #write(id: string, rollout: Rollout): Promise<Omit<EditedRollout, 'changes'>> {

@@ -224,14 +224,14 @@ export class Rollouts implements CanarySource {
 class CanaryGroups implements CanaryLimits {
   readonly trial: Trial
   readonly limits: CanaryLimits['limits']
-  readonly countsInTiers: boolean
+  readonly ignoresTiers: boolean
   readonly #canaries: KeyGroup
   readonly #others: KeyGroup
 
   constructor(trial: Trial, limits: CanaryLimits['limits']) {
     this.trial = trial
     this.limits = limits
-    this.countsInTiers = trial.rollout.countsInTiers === true
+    this.ignoresTiers = trial.rollout.ignoresTiers === true
     this.#canaries = createGroup(trial, true)
     this.#others = createGroup(trial, false)
   }

@@ -176,8 +176,8 @@ function createCanaries(
       isTiered(rule.limits) ? tier : undefined,
     )
     if (changed === undefined) continue
-    const { limits, countsInTiers } = changed
-    const name = countsInTiers ? counterOfTier(rule, tier) : rule.name
+    const { limits, ignoresTiers } = changed
+    const name = ignoresTiers ? rule.name : counterOfTier(rule, tier)
     if (!canHaveOtherLimits(name) || areTooLongForName(name, limits)) continue
     const counting = individualCounting(rule, limits, name)
     if (counting.counter !== undefined) {

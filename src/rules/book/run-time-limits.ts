@@ -25,8 +25,8 @@ export interface RunTimeLimits {
  */
 export interface CanaryLimits {
   readonly limits: LimitSet
-  /** False if release 0.3.0 has started the rollout. It counts canaries without their tier. */
-  readonly countsInTiers?: boolean
+  /** Canaries count in the counter of the rule, and not in that of their tier: see `Rollout`. */
+  readonly ignoresTiers?: boolean
   groupOf(key: string): KeyGroup
 }
 

@@ -19,10 +19,11 @@ export interface Rollout {
   /** The fraction of the keys that have the new limits, from 0 to 1. */
   readonly share: number
   /**
-   * The keys with the new limits count in their tiers. Release 0.3.0 would count them apart, and so
-   * enforce the limits twice. The entry therefore has a share of 0 for it: see `rolloutText`.
+   * The keys with the new limits count in the counter of their rule, also if it has tiers. Release 0.8.0
+   * starts such a rollout for a rule that has none yet. It cannot be converted when it is read: nodes of
+   * that release would go on with this counter, and a key would get its limit in both.
    */
-  readonly countsInTiers?: true
+  readonly ignoresTiers?: true
   /** Since 1970, in the time of the cluster. */
   readonly startMs: number
   readonly observeMs: number
@@ -69,10 +70,12 @@ export interface RolloutIds {
 const ROLLOUT = 'rollout'
 const REPORT = 'rolloutReport'
 
-type StoredRollout = Omit<Rollout, 'countsInTiers'> & { readonly shareInTiers?: number }
+/** The name of the share says where the keys count. */
+type StoredRollout = Omit<Rollout, 'ignoresTiers' | 'share'> &
+  Partial<Record<'share' | 'shareInTiers', number>>
 
-export function rolloutText({ countsInTiers, ...rollout }: Rollout): string {
-  const stored = countsInTiers ? { ...rollout, share: 0, shareInTiers: rollout.share } : rollout
+export function rolloutText({ ignoresTiers, share, ...rollout }: Rollout): string {
+  const stored = ignoresTiers ? { ...rollout, share } : { ...rollout, shareInTiers: share }
   return JSON.stringify({ [ROLLOUT]: stored satisfies StoredRollout })
 }
 
@@ -86,7 +89,9 @@ export function parseRollout(value: string | null | undefined): Rollout | undefi
   if (stored === undefined) return undefined
   const { shareInTiers, ...others } = stored
   const rollout =
-    shareInTiers === undefined ? others : { ...others, share: shareInTiers, countsInTiers: true }
+    shareInTiers === undefined
+      ? { ...others, ignoresTiers: true }
+      : { ...others, share: shareInTiers }
   const { change, seed, share, startMs, observeMs, endMs = 0, author, reason, counts } = rollout
   const { rule, tier } = Object(change) as Readonly<Record<string, unknown>>
   const isKnown =
