@@ -4,13 +4,12 @@ import { parseTokens, type Token } from '../../../base/options/bearer-token.ts'
 
 /** @throws Error that says how to fix the file. It begins with `where`, and quotes no token. */
 export async function readTokens(path: string, where: string): Promise<readonly Token[]> {
-  let text: string
-  try {
-    text = decodeText(await readFile(path))
-  } catch (cause) {
-    const problem =
-      cause instanceof TextError ? `${cause.placedMessage}: ${SAVE_AS_UTF_8}` : 'cannot be read'
-    throw new Error(`${where}: ${problem}`, { cause })
-  }
+  const text = await readFile(path)
+    .then(decodeText)
+    .catch((cause) => {
+      throw cause instanceof TextError
+        ? new Error(`${where}: ${cause.placedMessage}: ${SAVE_AS_UTF_8}`)
+        : new Error(`${where}: cannot be read`, { cause })
+    })
   return parseTokens(text, where)
 }
