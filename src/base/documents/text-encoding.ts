@@ -92,12 +92,14 @@ function withoutMark(text: string): string {
   return text.replace(/^\ufeff/, '')
 }
 
-/**
- * Says why a line or row of `decodeBlocks` is no text, and how to save the file. Only zeros at its
- * start count, because an exported key can contain one.
- */
+/** Only zeros at the start of a line count, because an exported key can contain one. */
+export function beginsWithZero(line: string): boolean {
+  return line[0] === '\0' || line[1] === '\0'
+}
+
+/** Says why a line or row of `decodeBlocks` is no text, and how to save the file. */
 export function findTextError(line: string): string | undefined {
-  const hasZero = line[0] === '\0' || line[1] === '\0'
+  const hasZero = beginsWithZero(line)
   if (!hasZero && !hasRawBytes(line)) return undefined
   const end = line.search(FAULT) + CONTEXT_CHARS
   const context = line.slice(Math.max(0, end - 2 * CONTEXT_CHARS), end)

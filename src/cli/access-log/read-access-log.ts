@@ -1,5 +1,5 @@
 import { quote } from '../../base/documents/diagnostic.ts'
-import { SAVE_AS_UTF_8, ZERO_FAULT } from '../../base/documents/text-encoding.ts'
+import { beginsWithZero, SAVE_AS_UTF_8, ZERO_FAULT } from '../../base/documents/text-encoding.ts'
 import { CommandError } from '../../base/terminal/exit-code.ts'
 import { LogFormatError, readLogLines } from './log-file.ts'
 import type { LoggedRequest } from './logged-request.ts'
@@ -59,8 +59,9 @@ export async function readAccessLog(file: string): Promise<AccessLog> {
   for await (const lines of readLogLines(file)) {
     for (const { number: lineNumber, text: line } of lines) {
       if (line.trim() === '') continue
-      const hasZeros = line.includes('\0')
-      const request = hasZeros ? undefined : parser.parse(line)
+      const hasZeros = beginsWithZero(line)
+      // Some exports fill their values up with zeros.
+      const request = hasZeros ? undefined : parser.parse(line.replaceAll('\0', ''))
       if (request === 'heading' && requests === 0 && count <= TITLE_LINES_MAX) {
         count = 0
         examples.length = 0

@@ -1,5 +1,6 @@
 import { quote } from '../../../base/documents/diagnostic.ts'
 import { suggestion } from '../../../base/documents/suggestion.ts'
+import { beginsWithZero } from '../../../base/documents/text-encoding.ts'
 import type { TextLine } from '../../../base/documents/text-lines.ts'
 import { COLUMNS, findRowError, findRowWarning, parseRow } from './limit-row.ts'
 import {
@@ -87,7 +88,7 @@ function formatOf(line: TextLine): 'json' | 'csv' | undefined {
   const text = line.text.trim()
   if (text === '') return undefined
   // UTF-16 without a mark fails as a heading, with one error for all lines.
-  if (text[1] === '\0') return 'csv'
+  if (beginsWithZero(text)) return 'csv'
   if (text.startsWith('['))
     throw new LimitFileError('the file is a JSON list: write one object in each line, without [ ]')
   return text.startsWith('{') ? 'json' : 'csv'

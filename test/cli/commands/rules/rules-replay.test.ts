@@ -256,6 +256,7 @@ describe('the log of weir rules replay', () => {
     ['semicolons', `sep=;\n${table.replaceAll(',', ';')}`],
     ['a title', `Access log of week 52\n\n${table}`],
     ['a title that fills a row', `Requests by date,,,,\nExported 21.12.2026,,,,\n,,,,\n${table}`],
+    ['a zero after its values', table.replaceAll(',GET,', ',GET\0,')],
     ['empty rows', `${table},,,,\n`],
     ['a repeated heading', table.replace(`${rows[4]}`, `${table.split('\n')[0]}\n$&`)],
     ['the day first', table.replaceAll('2026-12-21', '21.12.2026')],
