@@ -92,6 +92,7 @@ test.each([
   ['customer,plan\na,pro', 'line 1: the column "key" is missing'],
   ['key,plan,Plan\na,b,c', 'line 1: two columns are named "plan"'],
   ['key,plan\n,pro', 'line 2: the key is empty'],
+  ['Customers\nKey;plan\na;pro', 'line 2: it names the columns, so it must be the first'],
   ['key\na,b', 'line 2: the cell "b" has no column'],
   ['key\n"a\nb', 'line 2: a quote is not closed'],
   ['key\n1.23457E+15', 'line 2: a spreadsheet has shortened'],

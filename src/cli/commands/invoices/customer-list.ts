@@ -3,6 +3,7 @@ import { CommandError } from '../../../base/terminal/exit-code.ts'
 import {
   cellsOfLine,
   cellValue,
+  delimiterOf,
   SHORTENED_NUMBER,
 } from '../../../control/managed/files/csv-record.ts'
 import {
@@ -52,6 +53,11 @@ export async function readCustomers(
       reader.delimiter = ','
       cells = cellsOfLine(text, reader.delimiter)
     }
+    if (heading === ONLY_KEYS && isHeading(text))
+      throw lineError(
+        line,
+        'it names the columns, so it must be the first: remove the lines above it',
+      )
     const customer = readCustomer(cells, heading, line)
     const { key, descriptors, limits } = customer
     const id = JSON.stringify([key, descriptors, limits])
@@ -107,6 +113,13 @@ function readHeading(
   if (repeated !== undefined)
     throw lineError(line, `two columns are named ${quote(repeated)}: remove one`)
   return { columns, keyIndex }
+}
+
+/** A list with a title looks like bare keys, and each of its rows would be invoiced as one key. */
+function isHeading(text: string): boolean {
+  const delimiter = delimiterOf(text)
+  const names = cellsOfLine(text.toLowerCase(), delimiter)
+  return delimiter !== '|' && names.length > 1 && names.includes('key')
 }
 
 function readCustomer(

@@ -12,7 +12,7 @@ const DELIMITERS = [',', ';', '\t', '|']
  * Returns `unclosed` if a quoted cell has no end, and `misquoted` if it continues after its end.
  */
 export function parseCells(text: string, delimiter: string): string[] | 'unclosed' | 'misquoted' {
-  // A call of the parser takes 20 µs, which is as long as the rest of an import needs for a row.
+  // A call of the parser takes 20 µs, and all other work of an import takes 60 µs for a row.
   if (!text.includes(QUOTE)) return text.split(delimiter).map((cell) => cell.trim())
   try {
     return parse(text, { delimiter, trim: true, relax_quotes: true })[0] ?? []

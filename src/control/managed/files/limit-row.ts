@@ -86,6 +86,9 @@ export function findRowError(
     return `a spreadsheet has shortened the ${name} ${quote(cell)}: format the column as text, and enter the complete number again`
   }
   const burst = cells[columns.indexOf('burst')] ?? ''
+  const hasLimits = cells.some((cell, index) => cell !== '' && columns[index] === 'limits')
+  if (burst !== '' && !hasLimits)
+    return 'the row has a burst but no rate: enter one, or remove the row'
   if (SEPARATED_NUMBER.test(burst)) {
     return `the burst ${quote(burst)} has separators: write only digits, such as ${burst.replace(/\D/g, '')}`
   }

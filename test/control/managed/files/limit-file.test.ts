@@ -144,6 +144,7 @@ test.each([
     'r,a,5000/m,-5',
     'the burst "-5" is not a whole number of tokens: write only digits, such as 500',
   ],
+  ['Total,,,1500', 'the row has a burst but no rate: enter one, or remove the row'],
   ['r,a,5000/m,1.000', 'the burst "1.000" has separators: write only digits, such as 1000'],
   [
     'r,1.23457E+15,5000/m,',
