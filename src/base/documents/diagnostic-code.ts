@@ -26,6 +26,7 @@ export const DIAGNOSTICS = {
   too_long: 'error',
   duration_too_long: 'error',
   time_malformed: 'error',
+  billing_day_misread: 'error',
   version_unknown: 'error',
 
   rule_repeated: 'error',
@@ -71,7 +72,6 @@ export const DIAGNOSTICS = {
   partition_policy_unused: 'warning',
   delay_not_sent: 'warning',
   limits_beside_tiers: 'warning',
-  billing_day_misread: 'warning',
   billing_day_unused: 'warning',
   tier_unused: 'warning',
   override_expired: 'warning',

@@ -1,6 +1,5 @@
 import { isTiered } from '../../rules/definition.ts'
 import { findLimitWarnings, findPairWarnings } from '../../rules/validation/pair-errors.ts'
-import { billingDayWarning } from '../../rules/values/billing-day.ts'
 import { shapeOf } from './effective-rules.ts'
 import type { LimitEntry } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
@@ -28,11 +27,9 @@ export function findEntryWarnings(limits: ManagedLimits, entry: LimitEntry): rea
     return 'rule' in entry ? rule.name === entry.rule : isTiered(rule.limits)
   })
   const compile = () => limits.compile(entry.limits) ?? 'unlimited'
-  const ofLimits = rules.flatMap((rule) => {
+  return rules.flatMap((rule) => {
     // The limits of a tier apply in several rules.
     const prefix = 'rule' in entry ? '' : `rule ${rule.name}: `
     return [...new Set(findLimitWarnings(rule, compile))].map((warning) => prefix + warning)
   })
-  const ofDay = 'billing_day' in entry ? billingDayWarning(entry.billing_day) : undefined
-  return ofDay === undefined ? ofLimits : [...ofLimits, ofDay]
 }

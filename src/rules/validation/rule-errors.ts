@@ -10,7 +10,7 @@ import { suggestion } from '../../base/documents/suggestion.ts'
 import type { LimitSet, RulesDefinition } from '../definition.ts'
 import { parseNetwork } from '../matching/ip-network.ts'
 import { hasVariables, type KeyTemplate, parseKeyTemplate } from '../matching/key-template.ts'
-import { billingDayProblem, parseBillingDay } from '../values/billing-day.ts'
+import { billingDayProblem, isMisread, parseBillingDay } from '../values/billing-day.ts'
 import { parseExpiry, parseTimestamp } from '../values/timestamp.ts'
 import { isMapping, type Mapping, validateDuration, validateLimit } from './limit-errors.ts'
 import { TIER_NAME } from './tier-names.ts'
@@ -140,7 +140,7 @@ function missingVariableError(
     const message = /^\d/.test(text)
       ? `${quote(text)} is not a date: ${billingDayProblem(text)}`
       : `${quote(text)} has no variable and is no date: write "{descriptor.since}" for a date in each check, or one for all keys such as 2026-01-31`
-    return { code: 'time_malformed', message }
+    return { code: codeOfDay(text), message }
   }
   if (field === 'on_missing_key') {
     const hint = suggestion(text, ['deny', 'skip'])
@@ -149,6 +149,10 @@ function missingVariableError(
   }
   const message = `${quote(text)} has no variable, so all requests would share one limit: write "{${text}}" if it is a variable, or "{rule}" for a shared limit`
   return { code: 'key_without_variable', message }
+}
+
+function codeOfDay(text: string): Mistake['code'] {
+  return isMisread(text) ? 'billing_day_misread' : 'time_malformed'
 }
 
 function validateTierChoice(
@@ -241,7 +245,7 @@ function validateOverride(
   }
   if (typeof billingDay === 'string' && parseBillingDay(billingDay) === undefined) {
     const message = `billing_day ${quote(billingDay)} is not a date: ${billingDayProblem(billingDay)}`
-    errors.push(errorAt('time_malformed', [...path, 'billing_day'], 'value', message))
+    errors.push(errorAt(codeOfDay(billingDay), [...path, 'billing_day'], 'value', message))
   }
   if (typeof expires === 'string' && parseExpiry(expires) === undefined) {
     const message = `expires ${quote(expires)} is not a time: write it like ${similarTime(expires)}`

@@ -13,7 +13,6 @@ import {
 import { literalText } from '../matching/wildcard.ts'
 import { renderLimit } from '../render-limit.ts'
 import { followsBillingDay } from '../values/billing-calendar.ts'
-import { billingDayWarning } from '../values/billing-day.ts'
 import { renderOvershoot } from '../values/overshoot.ts'
 import { mayChoose } from './tier-names.ts'
 
@@ -40,19 +39,9 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
       warnAboutRedundantLimits(['overrides', `${index}`], limits),
     ),
     ...warnAboutUnusedBillingDays(definition),
-    ...rules.flatMap(({ billingDay }, index) => warnAboutDay('rules', index, billingDay?.text)),
-    ...overrides.flatMap(({ billingDay }, index) => warnAboutDay('overrides', index, billingDay)),
     ...warnAboutUnusedTiers(definition),
     ...warnAboutExpiredOverrides(overrides, nowMs),
     ...warnAboutShadowedOverrides(overrides),
-  ]
-}
-
-function warnAboutDay(list: string, index: number, text: string | undefined): UnlocatedError[] {
-  const message = billingDayWarning(text)
-  if (message === undefined) return []
-  return [
-    { path: [list, `${index}`, 'billing_day'], at: 'value', code: 'billing_day_misread', message },
   ]
 }
 

@@ -27,7 +27,7 @@ export function parseBillingDay(text: string): number | undefined {
   const trimmed = text.trim()
   const parts = DATE_AND_TIME.exec(trimmed)
   if (parts === null) {
-    const unixTime = UNIX_TIME.exec(trimmed)
+    const unixTime = isMisread(trimmed) ? null : UNIX_TIME.exec(trimmed)
     return (unixTime && Number(unixTime[1] ?? unixTime[2]) * 1_000) || undefined
   }
   const year = 100 * twoDigitsAt(trimmed, 0) + twoDigitsAt(trimmed, 2)
@@ -49,20 +49,10 @@ export function parseBillingDay(text: string): number | undefined {
   return parts[2] === '-' ? clockMs + offsetMs : clockMs - offsetMs
 }
 
-/**
- * Whether `parseBillingDay` has taken a time such as `202601170930` for milliseconds of 1976. A check
- * with it is rejected. Files and stored limits get a warning, because release 0.5.0 accepts them.
- */
-export function isMisread(text: string, day = parseBillingDay(text)): boolean {
-  return day !== undefined && day < JOINED_DIGITS_MAX && JOINED_DIGITS.test(text)
-}
-
-const JOINED_DIGITS_MAX = 2100_00_00_00_00
-
-export function billingDayWarning(text: string | undefined): string | undefined {
-  if (text === undefined || !isMisread(text)) return undefined
-  const time = new Date(parseBillingDay(text) ?? 0).toISOString()
-  return `billing_day ${text.trim()} is read as milliseconds since 1970, which is ${time}: ${billingDayProblem(text)}`
+/** Whether the text is a time such as `202601170930`, which has the form of milliseconds in 1976, too. */
+export function isMisread(text: string): boolean {
+  const trimmed = text.trim()
+  return trimmed.length === 12 && JOINED_DIGITS.test(trimmed)
 }
 
 /** Why a text is no billing day, and how to correct it. */

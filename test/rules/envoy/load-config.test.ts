@@ -7,7 +7,7 @@ import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 let folder: string
-let write: (name: string, text: string) => string
+let write: (name: string, text: string | Uint8Array) => string
 beforeEach(() => {
   const created = folderOfTest()
   folder = created.folder

@@ -12,7 +12,6 @@ const rules = {
   version: 1,
   rules: [
     { name: 'api', limits, billing_day: '{descriptor.since}' },
-    { name: 'fixed', limits, billing_day: '202601170930' },
     {
       name: 'year',
       limits,
@@ -70,16 +69,15 @@ test.each([
   })
 })
 
-test('a stored time without separators stays valid, with a warning', async () => {
-  const node = await start()
+test('new limits with a time without separators are refused', async () => {
+  const admin = await (await start()).listenAdmin('127.0.0.1:0')
   const words = 'limits set --rule api --key acme --limits 5/month --billing-day 202601170930'
-  const admin = await node.listenAdmin('127.0.0.1:0')
-  expect(`${await outputOf(...words.split(' '), '--admin', admin)}`).toMatch(/^ok.*which is 1976-/)
-  for (const rule of ['api', 'fixed'])
-    expect(await node.check({ ...CHECK, rule })).toMatchObject({ allowed: true })
+  const [exit, ...lines] = await outputOf(...words.split(' '), '--admin', admin)
+  expect(exit).not.toBe('ok')
+  expect(`${lines}`).toContain('its separators are missing: write 2026-01-17T09:30')
 })
 
-test('a Date in the library has the key and the rules that it has in release 0.5.0', async () => {
+test('a Date in the library keeps its text in keys, and matches only *', async () => {
   const node = await start()
   const facts = factsFromDescriptors(() => undefined)
   const at = new Date('2026-01-31T09:30Z')
