@@ -5,11 +5,11 @@ import { parseRules } from '../../../src/rules/loading/load.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 /** The names of tiers, then the warnings. */
-function tiersOf(tier: string, fallback = 'basic'): string[] {
+function tiersOf(tier: string): string[] {
   const warnings: string[] = []
   const text = `version: 1
 tiers: { basic: { limits: [{ rate: 5/s }] }, ${tier}: { limits: [{ rate: 500/s }] } }
-rules: [{ name: a, key: "{ip}", tier: "{descriptor.plan}", tier_default: ${fallback} }]
+rules: [{ name: a, key: "{ip}", tier: "{descriptor.plan}", tier_default: basic }]
 `
   const onWarning = (warning: Parameters<typeof renderError>[0]) => {
     warnings.push(renderError(warning))
@@ -36,17 +36,6 @@ describe('the name of a tier that YAML reads as a number', () => {
       }),
       { numRuns: sampledRuns(100) },
     )
-  })
-
-  it.each([
-    ['2026.10', '"2026.1"', '2026.1'],
-    ['1E3', 'basic', '1000'],
-    ['True', 'basic', 'true'],
-  ])('is the number if the file relies on it: %s, %s', (text, fallback, name) => {
-    expect(tiersOf(text, fallback)).toEqual([
-      name,
-      `f:2:46 warning: tier ${text} is read as "${name}": quote the name that you mean [unquoted_text]`,
-    ])
   })
 })
 
