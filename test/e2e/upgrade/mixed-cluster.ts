@@ -75,12 +75,12 @@ export class MixedCluster {
   }
 
   /** Stops a node in order, starts a version in its place, and waits until that is ready. */
-  async replace(name: string, version: Version, onStopped = () => {}): Promise<void> {
+  async replace(name: string, version: Version, onStopped?: () => void): Promise<void> {
     const life = this.#life(name)
     await countBlockedPeers(life)
     const code = await endNode(life.node, 'SIGTERM')
     if (code !== 0) throw new Error(`${name} (${life.version}) ended with ${code} after SIGTERM`)
-    onStopped()
+    onStopped?.()
     await this.#launch(name, version)
     const { url } = this.#life(name).node
     await within(DEADLINE_MS, async () => (await fetch(`${url}/readyz`)).ok, POLL_MS)
