@@ -7,10 +7,10 @@ import type {
   MemberRecord,
   Message,
   NodeId,
-  WeightReport,
 } from './frozen.ts'
 
-// The messages of release 0.1.0. `messages.ts` adds what each later release sends.
+// The messages of release 0.1.0, without the kinds and fields that are now reserved.
+// `messages.ts` adds what each later release sends.
 
 export const SENDER = '12D3KooWQYzUhVnTx7dYPBfSkYHXYz3JFj8iL6GnbS9uLJxwgsFN' as NodeId
 export const OTHER = '12D3KooWBMFhTbEyCTTtJYKuWcTyQ4Z6wMAWTx8cJmc4rkLmtYxM' as NodeId
@@ -54,14 +54,6 @@ const MEMBERS: readonly MemberRecord[] = [
   member('d' as NodeId, 24, 'dead'),
   member('e' as NodeId, 0xffff_ffff, 'left'),
 ]
-
-const REPORT: WeightReport = {
-  demand: 31,
-  tables: [
-    { version: 32, digest: 0x8000_0033 },
-    { version: 34, digest: 35 },
-  ],
-}
 
 export const KEY: Pick<ForwardedCheck, 'hashHi' | 'hashLo'> = { hashHi: 0x8000_0041, hashLo: 0x42 }
 export const CHECKS: readonly ForwardedCheck[] = [
@@ -123,7 +115,6 @@ export const MESSAGES: readonly Message[] = [
     view: 0x8000_0094,
     members: MEMBERS,
     counts: COUNTS,
-    weightReport: REPORT,
   },
   { type: 'membership-sync', view: 95, members: MEMBERS },
   { type: 'forward', sentMs: 1_766_400_000_096, view: 97, checks: CHECKS, counts: COUNTS },
@@ -149,27 +140,12 @@ export const MESSAGES: readonly Message[] = [
   },
   { type: 'settings', rules: '0123456789abcdef', gossipIntervalMs: 121, fanout: 122 },
   {
-    type: 'weights',
-    tables: [
-      { version: 131, members: [OTHER, SENDER], parts: [201, 1_799] },
-      { version: 132, members: [], parts: [] },
-    ],
-  },
-  {
-    type: 'local-sync',
-    sequence: 141,
-    acknowledgedSequence: 142,
-    syncState: 'isolated',
-    counts: COUNTS,
-  },
-  {
     type: 'heartbeat',
     incarnation: 7_235_000_000_000_005,
     sentMs: 1_766_400_000_151,
     view: 152,
     needsSignOfLife: true,
     gossipSequence: 153,
-    weightReport: REPORT,
   },
 ]
 
@@ -188,20 +164,6 @@ export const LEAN_MESSAGES: readonly Message[] = [
   { type: 'reply', view: 6, decisions: DECISIONS.slice(1, 2), counts: NO_COUNTS },
   { type: 'hand-over-sent', id: 7, extent: 'all' },
   { type: 'repair', round: 8, counts: NO_COUNTS, requestedBuckets: [], isLast: false },
-  {
-    type: 'local-sync',
-    sequence: 9,
-    acknowledgedSequence: 10,
-    syncState: 'ready',
-    counts: NO_COUNTS,
-  },
-  {
-    type: 'local-sync',
-    sequence: 11,
-    acknowledgedSequence: 12,
-    syncState: 'bounded',
-    counts: NO_COUNTS,
-  },
   {
     type: 'heartbeat',
     incarnation: 13,

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { restore } from './backup-requests.ts'
+import { bookOf } from './frozen.ts'
 import { openNode } from './released-node.ts'
 import { releasesSince, samplesOf } from './samples.ts'
 import { FLEET_USE, SECOND_MS, ZONED_USE } from './scenario.ts'
@@ -13,10 +14,10 @@ const RENEWS_MS = Date.UTC(2026, 0, 19, 23, 30)
 
 describe.each(releasesSince('0.7.0'))('release %s:', (release) => {
   test('its rules file has `fair`, and an overshoot for each node', async () => {
-    const { coreRules } = (await openNode(release, NOW_MS)).book
-    expect(coreRules.filter(({ onPartition }) => onPartition === 'fair')).toMatchObject([
-      { name: 'fair' },
-      { name: 'per-node', overshoot: { tokens: 1, isPerNode: true } },
+    const { coreRules } = bookOf(await openNode(release, NOW_MS))
+    expect(coreRules.filter(({ name }) => name === 'fair' || name === 'per-node')).toMatchObject([
+      { name: 'fair', onPartition: 'fair' },
+      { name: 'per-node', onPartition: 'fair', overshoot: { tokens: 1, isPerNode: true } },
     ])
   })
 

@@ -1,3 +1,4 @@
+import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { SENDER } from './first-messages.ts'
 import {
@@ -5,6 +6,7 @@ import {
   type Action,
   digestFrame,
   frameOf,
+  isIgnored,
   KEEPALIVE,
   limitsIdsOf,
   MEMBER_STATES,
@@ -12,18 +14,38 @@ import {
   messageOf,
   OLDEST_PROTOCOL_VERSION,
   onStream,
-  SYNC_STATES,
-  type SyncState,
   VERDICTS,
   type Verdict,
 } from './frozen.ts'
 import { messagesOf } from './messages.ts'
-import { framesOf, RELEASES_WITH_FRAMES, releasesSince, rulesFileOf, samplesOf } from './samples.ts'
+import {
+  framesOf,
+  headOf,
+  RELEASES_WITH_FRAMES,
+  releasesSince,
+  rulesFileOf,
+  samplesOf,
+} from './samples.ts'
 
 // Nodes of neighbouring releases form one cluster, so each reads what the other writes.
 
+/** By the kind of frame: where release 0.8.0 has a report of weights. Later ones skip it, and write nil. */
+const RESERVED_PLACES = new Map([
+  [0, 8],
+  [10, 7],
+])
+
+function withoutReserved(frame: string): string {
+  const place = RESERVED_PLACES.get(headOf(frame).kind)
+  if (place === undefined) return frame
+  const packr = new Packr({ useRecords: false, int64AsType: 'number' })
+  const fields: readonly unknown[] = packr.unpack(Buffer.from(frame, 'hex'))
+  return packr.pack(fields.with(place, null)).toString('hex')
+}
+
 describe.each(RELEASES_WITH_FRAMES)('a frame of release %s', (release) => {
-  const { protocolVersion, frames, leanFrames, digest, broadcasts } = framesOf(release)
+  const { protocolVersion, frames, leanFrames, reservedFrames, digest, broadcasts } =
+    framesOf(release)
   const { full, lean } = messagesOf(release)
   // Nodes only read the frames of earlier versions, in snapshots.
   const isWritten = protocolVersion >= OLDEST_PROTOCOL_VERSION
@@ -36,7 +58,7 @@ describe.each(RELEASES_WITH_FRAMES)('a frame of release %s', (release) => {
 
   test.each(fullRows)('of kind %s has the same meaning and the same bytes', (_, message, frame) => {
     expect(messageOf(frame, SENDER)).toEqual(message)
-    if (isWritten) expect(frameOf(message, protocolVersion, SENDER)).toBe(frame)
+    if (isWritten) expect(frameOf(message, protocolVersion, SENDER)).toBe(withoutReserved(frame))
   })
 
   test.each(leanRows)('of kind %s may lack optional fields', (_, message, frame) => {
@@ -50,11 +72,12 @@ describe.each(RELEASES_WITH_FRAMES)('a frame of release %s', (release) => {
   })
 
   test('keeps the number of its kind', () => {
-    const versionAndKind = full.map((message) => {
-      // The header of an array has one byte, or three from 16 items on.
-      return /^(?:9.|dc.{4})(.{4})/.exec(frameOf(message, protocolVersion))?.[1]
-    })
-    expect(versionAndKind).toEqual(full.map((_, kind) => hex(protocolVersion) + hex(kind)))
+    const heads = full.map((message) => headOf(frameOf(message, protocolVersion)))
+    expect(heads).toEqual(frames.map(headOf))
+  })
+
+  test('of a reserved kind is ignored, and its sender is not blamed', () => {
+    expect(reservedFrames.map(isIgnored)).toEqual([true, true, true, true])
   })
 
   test.each(broadcastRows)('to all peers is read, whatever its version', (message, frame) => {
@@ -76,10 +99,6 @@ test.each(releasesSince('0.4.0'))(
   },
 )
 
-function hex(byte: number): string {
-  return byte.toString(16).padStart(2, '0')
-}
-
 describe('enumerations keep their order, and new values come last:', () => {
   const states: MemberState[] = ['joining', 'active', 'suspect', 'dead', 'left']
   const actions: Action[] = ['check', 'refund', 'undo', 'penalise', 'reset']
@@ -93,13 +112,11 @@ describe('enumerations keep their order, and new values come last:', () => {
     'moved',
     'expired',
   ]
-  const stances: SyncState[] = ['isolated', 'ready', 'bounded']
 
   test.each<[string, readonly string[], readonly string[]]>([
     ['states of members', MEMBER_STATES, states],
     ['actions', ACTIONS, actions],
     ['verdicts', VERDICTS, verdicts],
-    ['states of local mode', SYNC_STATES, stances],
   ])('%s', (_, values, released) => {
     expect(values.slice(0, released.length)).toEqual(released)
   })

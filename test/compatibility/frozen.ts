@@ -5,7 +5,6 @@ import { encodeFrame } from '../../cluster/libp2p/link/frame-codec.ts'
 import { createIdentity, nodeIdOf } from '../../cluster/libp2p/security/identity.ts'
 import { createLibp2pTransport } from '../../cluster/libp2p/transport.ts'
 import type { Message } from '../../cluster/message.ts'
-import { IndexedWeightTable } from '../../cluster/partition/weight-table.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import { ringPointsOf } from '../../cluster/ring/ring-points.ts'
 import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.ts'
@@ -18,6 +17,7 @@ import { type Reservation, ReservationIds } from '../../src/runtime/checks/reser
 import { loadOrCreateIdentity } from '../../src/runtime/cluster/identity-file.ts'
 import { limiterOf, NOW_MS, stateOf } from '../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../support/core/policies.ts'
+import { bookOf } from '../support/in-process/book-of.ts'
 
 /**
  * Everything that a release freezes. The tests of compatibility and the program that writes samples
@@ -36,11 +36,9 @@ export type {
   MemberRecord,
   MemberState,
   Message,
-  SyncState,
   Verdict,
-  WeightReport,
 } from '../../cluster/message.ts'
-export { ACTIONS, MEMBER_STATES, SYNC_STATES, VERDICTS } from '../../cluster/message.ts'
+export { ACTIONS, MEMBER_STATES, VERDICTS } from '../../cluster/message.ts'
 export type { AllotmentReport, AllotmentUpdate } from '../../cluster/regions/allotment-messages.ts'
 export { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 export {
@@ -64,8 +62,6 @@ export {
   RULE_LIMITS_MAX,
   RULE_NAME_BYTES_MAX,
   RULES_VERSION_BYTES_MAX,
-  WEIGHT_TABLES_MAX,
-  WEIGHTED_MEMBERS_MAX,
 } from '../../cluster/wire/resource-limits.ts'
 export { SNAPSHOT_BYTES_MAX } from '../../cluster/wire/snapshot.ts'
 export type { Counts, DigestBlock } from '../../crdt/counts.ts'
@@ -73,6 +69,7 @@ export type { NodeId } from '../../crdt/node-id.ts'
 export { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 export type { Reservation } from '../../src/runtime/checks/reservation-ids.ts'
 export { RateLimiterWeir } from '../../src/sdk/stores/rate-limiter-flexible.ts'
+export { bookOf } from '../support/in-process/book-of.ts'
 
 /** The frame of a message in hexadecimal digits, for peers with this protocol version. */
 export function frameOf(message: Message, version: number, sender?: NodeId): string {
@@ -84,6 +81,12 @@ export function messageOf(frame: string, sender?: NodeId): Message {
   const decoded = decodeMessage(Buffer.from(frame, 'hex'), sender)
   if (decoded.type === 'message') return decoded.message
   throw new Error(`this frame is malformed: ${decoded.reason}`)
+}
+
+/** Whether a node drops the frame without counting it against its sender. */
+export function isIgnored(frame: string): boolean {
+  const decoded = decodeMessage(Buffer.from(frame, 'hex'), undefined)
+  return decoded.type === 'malformed' && decoded.reason === 'version'
 }
 
 /** The bytes of a frame on a stream. */
@@ -132,11 +135,6 @@ export class SampleRing {
   }
 }
 
-/** The digest by which nodes compare a table of weights. */
-export function weightDigest(members: readonly string[], parts: readonly number[]): number {
-  return new IndexedWeightTable({ version: 1, members: members as readonly NodeId[], parts }).digest
-}
-
 /** The frame with which a node that admitted some checks starts an anti-entropy round. */
 export function digestFrame(version: number): string {
   const limiter = limiterOf([ruleOf(policyOf(60, 3_600_000, 60), policyOf(10, 1_000, 10))])
@@ -154,7 +152,7 @@ export async function limitsIdsOf(
 ): Promise<(readonly [counter: string, id: number])[]> {
   const node = await createNode({ rules: rulesFile, keysMax: 10_000 })
   await node.close()
-  return node.book.coreRules.map(({ name, limits }) => [name, limitsIdOf(limits)])
+  return bookOf(node).coreRules.map(({ name, limits }) => [name, limitsIdOf(limits)])
 }
 
 /** What the id of a reservation says; undefined if nodes with this secret did not write it. */

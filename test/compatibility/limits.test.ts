@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { createNode, type NodeOptions } from './frozen.ts'
-import { RELEASES, rulesFileOf, samplesOf } from './samples.ts'
+import { RELEASES, RELEASES_WITH_RESERVATIONS, rulesFileOf, samplesOf } from './samples.ts'
 import {
   CHANGED_LIMIT,
   CLUSTER_NAME,
@@ -95,6 +95,7 @@ describe.each(LATER_RELEASES)('the data directory of release %s', (release) => {
     expect(await node.check({ ...check, cost: 0 })).toMatchObject({ remaining })
   })
 
+  if (!RELEASES_WITH_RESERVATIONS.includes(release)) return
   test('has what a reservation with limits needs to be settled', async () => {
     const settled = await node.settle(reservations[3] ?? '', 4)
     expect(settled).toMatchObject({ type: 'settled', again: false })

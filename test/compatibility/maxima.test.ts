@@ -25,8 +25,6 @@ test.each([
   ['hops of a check', frozen.HOPS_MAX, 2],
   ['tokens of a lease', frozen.LEASE_TOKENS_MAX, 65_535],
   ['milliseconds of a lease', frozen.LEASE_MS, 100],
-  ['tables of weights in a message', frozen.WEIGHT_TABLES_MAX, 4],
-  ['members in a table of weights', frozen.WEIGHTED_MEMBERS_MAX, 128],
   ['bytes of a snapshot', frozen.SNAPSHOT_BYTES_MAX, 2_147_483_648],
 ])('the maximum of %s stays the same', (_, maximum, released) => {
   expect(maximum).toBe(released)

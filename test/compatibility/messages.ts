@@ -389,7 +389,7 @@ function withFairnessAndLevels(message: Message): Message {
   }
 }
 
-/** The place of the report of weights is empty. */
+/** The reserved place before them is empty. */
 const ONLY_REFUSED_KEYS = withFairnessAndLevels(LEAN_MESSAGES[0] as Message)
 
 /** The fields that release 0.8.0 adds. */

@@ -8,12 +8,13 @@ import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
-import { createNode, type NodeOptions, offersOf } from './frozen.ts'
+import { bookOf, createNode, type NodeOptions, offersOf } from './frozen.ts'
 import { openNode } from './released-node.ts'
 import {
   framesOf,
   LAST_RELEASE,
   RELEASES,
+  RELEASES_WITH_RESERVATIONS,
   releasesSince,
   rulesFileOf,
   samplesOf,
@@ -75,12 +76,18 @@ describe.each(RELEASES)('a node of a cluster, with the files of release %s', (re
   test('hashes keys with a salt from its secret file', () => {
     expect(node.inspect('hourly', 'alice')).toMatchObject({ hash: aliceHash(release, 0) })
   })
-
-  test('settles a reservation that another node of the cluster gave out', async () => {
-    const settled = await node.settle(samples.reservations[0], 4)
-    expect(settled).toMatchObject({ type: 'settled', again: false })
-  })
 })
+
+test.each(RELEASES_WITH_RESERVATIONS)(
+  'a node settles a reservation that a node of release %s in its cluster gave out',
+  async (release) => {
+    const { pathOf, reservations } = samplesOf(release)
+    const cluster = { name: CLUSTER_NAME, secretFile: pathOf('secret.key'), listen: [] }
+    const node = await start(release, { cluster })
+    onTestFinished(() => node.close())
+    expect(await node.settle(reservations[0], 4)).toMatchObject({ type: 'settled', again: false })
+  },
+)
 
 test('a node offers its peers the protocol and the gossip topic of the last release', async () => {
   const secretFile = samplesOf(LAST_RELEASE).pathOf('secret.key')
@@ -101,7 +108,7 @@ test('a node without a secret hashes keys as in each release', async () => {
 })
 
 describe.each(RELEASES)('a node with the data directory of release %s', (release) => {
-  const { pathOf, reservations, rulesVersion, ruleNames } = samplesOf(release)
+  const { pathOf, rulesVersion, ruleNames } = samplesOf(release)
   const folder = mkdtempSync(join(tmpdir(), 'weir-compatibility-'))
   const log: object[] = []
   let node: WeirNode
@@ -157,10 +164,13 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
     expect(starts).toEqual([FIRST_MS, SECOND_MS])
   })
 
-  test('knows which reservations were settled', async () => {
-    expect(await node.settle(reservations[1], 3)).toMatchObject({ type: 'settled', again: true })
-    expect(await node.settle(reservations[2], 3)).toMatchObject({ type: 'settled', again: false })
-  })
+  if (RELEASES_WITH_RESERVATIONS.includes(release)) {
+    test('knows which reservations were settled', async () => {
+      const [, settled, open] = samplesOf(release).reservations
+      expect(await node.settle(settled, 3)).toMatchObject({ type: 'settled', again: true })
+      expect(await node.settle(open, 3)).toMatchObject({ type: 'settled', again: false })
+    })
+  }
 
   test('hashes keys with the salt of the default name', () => {
     expect(node.inspect('hourly', 'alice')).toMatchObject({ hash: aliceHash(release, 1) })
@@ -173,7 +183,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
       release === '0.1.0'
         ? ruleNames.map((name) => name.replace(/^per-api-key!.*/, 'per-api-key'))
         : ruleNames
-    expect(node.book.coreRules.map(({ name }) => name)).toEqual(expected)
+    expect(bookOf(node).coreRules.map(({ name }) => name)).toEqual(expected)
   })
 })
 

@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import { keyHashOf, ringPoints, SampleRing, weightDigest } from './frozen.ts'
+import { keyHashOf, ringPoints, SampleRing } from './frozen.ts'
 import { RELEASES, releasesSince, samplesOf } from './samples.ts'
-import { CAPACITIES, KEYS, PREFERENCE_COUNT, RING_SIZES, WEIGHTS } from './scenario.ts'
+import { CAPACITIES, KEYS, PREFERENCE_COUNT, RING_SIZES } from './scenario.ts'
 
 // Two nodes that place a key differently both decide it, which doubles its limit.
 
 describe.each(RELEASES)('as in release %s', (release) => {
-  const { salts, keyHashes, peers, ringPointDigests, positions, rings, weightsDigest } =
-    samplesOf(release)
+  const { salts, keyHashes, peers, ringPointDigests, positions, rings } = samplesOf(release)
   const bytes = Buffer.from(positions, 'hex')
   const keys = Array.from({ length: bytes.length / 4 }, (_, at) => bytes.readUInt32BE(4 * at))
 
@@ -57,9 +56,4 @@ describe.each(RELEASES)('as in release %s', (release) => {
       expect(ring.view).toBe(view)
     },
   )
-
-  test('a table of weights has its digest', () => {
-    const members = [...peers].sort().slice(0, WEIGHTS.length)
-    expect(weightDigest(members, WEIGHTS)).toBe(weightsDigest)
-  })
 })

@@ -15,6 +15,9 @@ export function releasesSince(first: string): readonly string[] {
   return RELEASES.slice(RELEASES.indexOf(first))
 }
 
+/** The id of a reservation lasts an hour at most, so nodes do not read the form of earlier releases. */
+export const RELEASES_WITH_RESERVATIONS = releasesSince('0.3.0')
+
 type Three = readonly [string, string, string]
 type Ring = readonly [size: number, view: number, lists: string]
 
@@ -26,14 +29,14 @@ export function samplesOf(release: string) {
     json<readonly [Three, readonly (readonly [rule: string, key: string, ...Three])[]]>(
       'key-hashes.json',
     )
-  const [peers, ringPointDigests, positions, rings, weightsDigest, ringsWithCapacities = []] =
+  const [peers, ringPointDigests, positions, rings, , ringsWithCapacities = []] =
     json<
       readonly [
         readonly string[],
         readonly string[],
         string,
         readonly Ring[],
-        number,
+        unknown,
         (readonly Ring[])?,
       ]
     >('rings.json')
@@ -50,7 +53,6 @@ export function samplesOf(release: string) {
     ringPointDigests,
     positions,
     rings,
-    weightsDigest,
     ringsWithCapacities,
     peerId,
     rulesVersion,
@@ -69,14 +71,29 @@ export function rulesFileOf(release: string, name = 'rules.yaml'): string {
 /** Snapshots have frames of the first release, and peers send those of the last one. */
 export const RELEASES_WITH_FRAMES = ['0.1.0', LAST_RELEASE] as const
 
+/** Up to release 0.8.0, these are `weights` and `local-sync`. */
+const RESERVED_KINDS = [8, 9]
+
+/** A frame is an array that begins with its version and its kind. Its header has three bytes from 16 items on. */
+export function headOf(frame: string): { readonly version: number; readonly kind: number } {
+  const [version = -1, kind = -1] = Buffer.from(frame.replace(/^(?:9.|dc.{4})/, ''), 'hex')
+  return { version, kind }
+}
+
 export function framesOf(release: string) {
-  const [frames, leanFrames, digest, broadcasts = []] =
+  const [full, lean, digest, broadcasts = []] =
     samplesOf(release).json<
       readonly [readonly string[], readonly string[], string, (readonly string[])?]
     >('frames.json')
-  // A frame is an array, and its first item is the version.
-  const protocolVersion = Number.parseInt(digest.slice(2, 4), 16)
-  return { protocolVersion, frames, leanFrames, digest, broadcasts }
+  const isReserved = (frame: string) => RESERVED_KINDS.includes(headOf(frame).kind)
+  return {
+    protocolVersion: headOf(digest).version,
+    frames: full.filter((frame) => !isReserved(frame)),
+    leanFrames: lean.filter((frame) => !isReserved(frame)),
+    reservedFrames: [...full, ...lean].filter(isReserved),
+    digest,
+    broadcasts,
+  }
 }
 
 /** The lines of a list of the last release's public surface. */

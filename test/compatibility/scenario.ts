@@ -14,8 +14,6 @@ export const RING_SIZES = [1, 3, 7, 17, 48]
 export const PREFERENCE_COUNT = 3
 /** Capacities of the first members, in the rings that have any. 16 is the maximum. */
 export const CAPACITIES = [2, 1, 16, 3]
-/** Weights of the first members in the order of their ids. */
-export const WEIGHTS = [200, 1_000, 1_800]
 
 /** Rules and keys whose hashes are frozen. */
 export const KEYS: readonly (readonly [rule: string, key: string])[] = [

@@ -10,6 +10,7 @@ import { backupOf, restore } from './backup-requests.ts'
 import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import { SENDER } from './first-messages.ts'
 import {
+  bookOf,
   createNode,
   digestFrame,
   frameOf,
@@ -22,7 +23,6 @@ import {
   ringPoints,
   SampleRing,
   type WeirNode,
-  weightDigest,
 } from './frozen.ts'
 import { readHistory } from './history.ts'
 import { messagesOf } from './messages.ts'
@@ -49,7 +49,6 @@ import {
   SECOND_MS,
   SENT_LIMITS,
   SET_LIMITS,
-  WEIGHTS,
   ZONED_LIMIT,
   ZONED_USE,
 } from './scenario.ts'
@@ -138,7 +137,7 @@ function frames(): unknown[] {
 
 /**
  * Peer ids; digests of their points; positions of keys, 4 bytes each; for each number of members
- * the view and the preference lists, with one byte for the index of a peer id; a digest of weights;
+ * the view and the preference lists, with one byte for the index of a peer id; an unused place;
  * the same rings with capacities.
  */
 async function rings(): Promise<unknown[]> {
@@ -160,8 +159,7 @@ async function rings(): Promise<unknown[]> {
   const points = peers.map((peer) => {
     return createHash('sha256').update(ringPoints(peer).join()).digest('hex').slice(0, 16)
   })
-  const weights = weightDigest([...peers].sort().slice(0, WEIGHTS.length), WEIGHTS)
-  return [peers, points, positions.toString('hex'), lists, weights, withCapacities]
+  return [peers, points, positions.toString('hex'), lists, null, withCapacities]
 }
 
 /** A node with a secret and an identity, which gives out a reservation and stores hashes of keys. */
@@ -240,7 +238,7 @@ async function runSingleNodes() {
   await second.close()
   await write('snapshot.bin', await readFile(snapshotFile))
   await write('limits.log', await readFile(limitsFile))
-  const { version, coreRules } = second.book
+  const { version, coreRules } = bookOf(second)
   return { version, ruleNames: coreRules.map(({ name }) => name), reservations }
 }
 

@@ -19,8 +19,8 @@ const EDITS: readonly Edit[] = [
   // An additional field in heartbeats.
   {
     file: 'cluster/wire/message-codec.ts',
-    find: 'return report === null ? head : [...head, report]',
-    replace: "return [...head, report, null, 'later']",
+    find: 'return message.contacts === undefined ? head :',
+    replace: "return message.contacts === undefined ? [...head, null, null, 'later'] :",
   },
   // A further kind of message.
   {

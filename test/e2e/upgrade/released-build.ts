@@ -62,6 +62,12 @@ export function releasedFile(release: Release, path: string): string {
   return execFileSync('git', words, { cwd: repository, encoding: 'utf8' })
 }
 
+/** The paths of the files in these folders of the repository at a release. */
+export function releasedPaths(release: Release, ...folders: readonly string[]): string[] {
+  const words = ['ls-tree', '-r', '--name-only', COMMITS[release], '--', ...folders]
+  return execFileSync('git', words, { cwd: repository, encoding: 'utf8' }).trimEnd().split('\n')
+}
+
 /** Outside the work tree, whose tools would check these files too. */
 function cacheFolder(release: Release): string {
   return join(CACHE, `weir-release-${COMMITS[release]}`)
