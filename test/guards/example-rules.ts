@@ -22,6 +22,10 @@ interface Reading {
   readonly text: string | undefined
 }
 
+export function isGuide(path: string): boolean {
+  return GUIDE.test(path)
+}
+
 export function codeBlocks(page: string): CodeBlock[] {
   return Array.from(page.matchAll(/^ *```(\w*).*\n([\s\S]*?)^ *```$/gm), (found) => {
     const [, language = '', code = ''] = found
@@ -40,7 +44,7 @@ export function untestedExamples(
     .filter(({ text }) => text.includes('testApplication('))
     .flatMap(({ text }) => Array.from(text.matchAll(PROGRAM), ([, path = '']) => read(path)))
   return pages
-    .filter(({ path }) => GUIDE.test(path))
+    .filter(({ path }) => isGuide(path))
     .flatMap(({ path, text }) => {
       const blocks = codeBlocks(text)
       const own = readings.filter(({ page }) => page === path)

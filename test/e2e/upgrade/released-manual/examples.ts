@@ -1,0 +1,140 @@
+import { expect, onTestFinished } from 'vitest'
+import { freePorts } from '../../../chaos/free-ports.ts'
+import { lineOf } from '../../../support/manual/page-examples.ts'
+import { startNode, stopProcess } from '../../../support/processes/real-node.ts'
+import { type Bench, RULES } from './bench.ts'
+import type { Listed } from './coverage.ts'
+
+// The examples in the manual of `PREVIOUS_RELEASE` that the present guides do not have: those that have changed or
+// vanished, and those of the reference. After a release, empty `CHANGED`.
+
+const KUBERNETES = 'docs/operation/kubernetes.md'
+
+const CHANGED: readonly Listed<Bench>[] = [
+  {
+    page: KUBERNETES,
+    language: 'sh',
+    text: 'weir rules check weir.yaml',
+    step: {
+      changelog: '| weir rules check -',
+      from: 'weir rules check weir.yaml && ',
+      to: 'helm template weir deploy/chart --values weir.yaml | weir rules check - &&\n  ',
+      failure: /helm template .*\| weir rules check -/,
+    },
+    // The other commands need a cluster of Kubernetes.
+    async run(code, bench) {
+      bench.files.write('weir.yaml', bench.block(KUBERNETES, 'yaml', '# weir.yaml'))
+      await bench.shell(lineOf(code, 'weir rules check').replace(/ &&.*/, ''))
+    },
+  },
+]
+
+const reference = (name: string, language: string, text = '') => {
+  return { page: `docs/reference/${name}.md`, language, text }
+}
+
+/** A request whose answer has these fields. */
+function posted(path: string, fields: object) {
+  return async (code: string, bench: Bench) => {
+    expect(await bench.post(path, code)).toMatchObject(fields)
+  }
+}
+
+/** A line with a request, and one with its answer, in which `…` stands for anything. */
+function answered(path: string) {
+  return async (code: string, bench: Bench) => {
+    const [request = '', answer = ''] = code.split('\n')
+    const json = answer.replaceAll(',…', '').replaceAll('[…]', '"…"')
+    const fields = JSON.parse(json, (_, value) => (value === '…' ? expect.anything() : value))
+    await posted(path, fields)(request, bench)
+  }
+}
+
+const OF_REFERENCE: readonly Listed<Bench>[] = [
+  { ...reference('client', 'ts'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
+  { ...reference('library', 'ts'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
+  { ...reference('http', 'http'), readBy: 'test/protocols/http/examples.test.ts' },
+  { ...reference('http', 'json', '"name"'), readBy: 'test/protocols/http/examples.test.ts' },
+  { ...reference('rules', 'yaml'), readBy: 'test/cli/commands/rules/rules.test.ts' },
+  { ...reference('tracing', 'sh'), readBy: 'test/e2e/manual/guide-commands.nightly.test.ts' },
+  {
+    ...reference('cli', '', 'weir check'),
+    async run(code, bench) {
+      expect(await bench.shell(code, `--url ${bench.node.url}`)).toMatch(/^welcome$/m)
+    },
+  },
+  {
+    ...reference('cli', '', 'weir explain'),
+    async run(code, bench) {
+      expect(await bench.shell(code, `--url ${bench.node.url}`)).toMatch(/1000\/month.*5\/10s/s)
+    },
+  },
+  {
+    ...reference('errors', ''),
+    async run(code, bench) {
+      const limits = '{ limits: [{ rate: 1/s }] }'
+      const head = ['version: 1', 'tiers:', `  free: ${limits}`, `  premium: ${limits}`]
+      const rule = ['rules:', '  - name: api', '    tier_default: free', '    tier: gold']
+      bench.files.write('rules.yaml', [...head, '', '', '', '', ...rule].join('\n'))
+      await expect(bench.shell('weir rules check rules.yaml')).rejects.toThrow(code)
+    },
+  },
+  {
+    ...reference('http', 'json', '"renews"'),
+    async run(code, bench) {
+      const fields = JSON.parse(code, (name, value) => {
+        const isFixed = typeof value === 'object' || ['rule', 'rate', 'limit'].includes(name)
+        return isFixed ? value : expect.any(value.constructor)
+      })
+      await posted('/v1/check', fields)('{ "rule": "api", "key": "42", "usage": true }', bench)
+    },
+  },
+  {
+    ...reference('http', 'json', 'team-7'),
+    run: posted('/v1/check', { allowed: true, steps: [{}, { rule: 'login', remaining: 2 }] }),
+  },
+  {
+    ...reference('http', 'sh'),
+    async run(code, bench) {
+      expect(JSON.parse(await bench.shell(code))).toMatchObject({ allowed: true, rule: 'per-user' })
+    },
+  },
+  { ...reference('http', 'json', '"descriptors"'), run: posted('/v1/check', { allowed: true }) },
+  { ...reference('http', 'json', '"checks"'), run: answered('/v1/check') },
+  { ...reference('http', 'json', '["44"'), run: answered('/v1/check') },
+  { ...reference('http', 'json', '["42"]'), run: answered('/v1/usage') },
+  {
+    ...reference('http', 'json', '"costs"'),
+    async run(code, bench) {
+      const [request = '', settlement = ''] = code.split('\n')
+      const { reservation } = await bench.post('/v1/reserve', request)
+      await posted('/v1/settle', { again: false })(settlement.replace('…', `${reservation}`), bench)
+      const left = await bench.post('/v1/check', '{ "rule": "tokens", "key": "acme", "cost": 0 }')
+      expect(left.remaining).toBeGreaterThanOrEqual(10_000 - 1_250)
+    },
+  },
+  { ...reference('rules', 'json'), run: posted('/v1/check', { allowed: true, limit: 500 }) },
+  {
+    ...reference('http', 'json', '"reason": "new plan"'),
+    run: posted('/api/v1/rate-limits', { key: 'acme', limits: [{ rate: '5000/m', burst: 500 }] }),
+  },
+  {
+    ...reference('options', 'yaml'),
+    async run(code, bench) {
+      const { folder, write } = bench.files
+      write('rules.yaml', RULES)
+      await bench.shell('weir keygen --out secret.key')
+      // The node is its own seed.
+      const [port] = await freePorts(1)
+      const config = code
+        .replaceAll('/etc/weir', folder)
+        .replace(/(0\.0\.0\.0|weir-peers):4001/g, `127.0.0.1:${port}`)
+      const listeners = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
+      const node = await startNode('n', ['--config', write('weir.yaml', config), ...listeners])
+      onTestFinished(() => stopProcess(node.process, 'SIGKILL'))
+      expect(node.peer).toEqual([expect.stringContaining(`/tcp/${port}`)])
+    },
+  },
+]
+
+export const EXAMPLES = [...CHANGED, ...OF_REFERENCE]
