@@ -110,6 +110,7 @@ Other columns of the file are descriptors, such as the plan and the billing day.
 The column limits is for rules with limits_from_request. --descriptor and
 --limits apply where a cell is empty. A repeated row is left out, with a
 warning. An invalid row ends the command, and nothing is written.
+The file is in UTF-8, or in UTF-16 with a byte-order mark.
 
 A plan that is no tier, such as trial, is read as the default tier and gets a
 note. That note changes the exit code only for wrong case or spaces, such as Pro
@@ -143,7 +144,9 @@ A change is done when one more node has it. --wait-all waits up to 5 s for all
 nodes, and lists those that lack the change.`,
   'limits import': `
 Nothing changes if a line is invalid, except with --skip-invalid or from
-standard input. A line that has expired gets a warning.`,
+standard input. A line that has expired gets a warning.
+
+The file is in UTF-8, or in UTF-16 with a byte-order mark.`,
   rollout: `
 promote and abort need --rule or --tier only if several rollouts are running.`,
   quotas: `
