@@ -86,17 +86,16 @@ func (e *RequestError) Error() string { return fmt.Sprintf("weir: %s: %s", e.Cod
 
 // requestBody is the JSON of all calls.
 type requestBody struct {
-	Rule        string            `json:"rule,omitempty"`
-	Key         string            `json:"key,omitempty"`
-	Reservation string            `json:"reservation,omitempty"`
-	Cost        *int              `json:"cost,omitempty"`
-	Descriptors map[string]string `json:"descriptors,omitempty"`
-	Limits      []Limit           `json:"limits,omitempty"`
-	MaxWaitMs   int64             `json:"maxWaitMs,omitempty"`
-	ForMs       int64             `json:"forMs,omitempty"`
-	// Earlier releases would reject false, too.
-	Usage          bool `json:"usage,omitempty"`
-	IncludeBlocked bool `json:"includeBlocked,omitempty"`
+	Rule           string            `json:"rule,omitempty"`
+	Key            string            `json:"key,omitempty"`
+	Reservation    string            `json:"reservation,omitempty"`
+	Cost           *int              `json:"cost,omitempty"`
+	Descriptors    map[string]string `json:"descriptors,omitempty"`
+	Limits         []Limit           `json:"limits,omitempty"`
+	MaxWaitMs      int64             `json:"maxWaitMs,omitempty"`
+	ForMs          int64             `json:"forMs,omitempty"`
+	Usage          bool              `json:"usage,omitempty"`
+	IncludeBlocked bool              `json:"includeBlocked,omitempty"`
 	// Pointers, so that they are also sent if they are empty.
 	Keys  *[]requestBody  `json:"keys,omitempty"`
 	Costs *map[string]int `json:"costs,omitempty"`

@@ -40,9 +40,8 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 	}
 	rest := c.options.Deadline + call.hold
 	var failure *Failure
-	var tooOld error
 	for nodes := c.healthyNodes(&call); len(nodes) > 0; nodes = nodes[1:] {
-		isRetry := failure != nil || tooOld != nil
+		isRetry := failure != nil
 		if isRetry && rest < time.Millisecond {
 			break
 		}
@@ -59,10 +58,6 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 			return reply{}, ctx.Err()
 		}
 		rest -= spent
-		if rejected, ok := err.(*RequestError); ok && rejected.Code == nodeTooOld {
-			tooOld = err
-			continue
-		}
 		if answer.Failure == nil {
 			return answer, err
 		}
@@ -73,11 +68,6 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 		if failure = answer.Failure; failure.MayBeCounted && !call.repeatable {
 			break
 		}
-	}
-	// A missing upgrade must not look like a failure, which OnFailure may let pass.
-	// But the error says that nothing was counted.
-	if tooOld != nil && (failure == nil || !failure.MayBeCounted) {
-		return reply{}, tooOld
 	}
 	if failure == nil {
 		failure = &Failure{Code: "circuit_open", Detail: "The limiter failed recently, so it was not asked."}

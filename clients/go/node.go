@@ -25,7 +25,7 @@ type node struct {
 
 	address  string
 	failures *failureCounter
-	// A node of 0.7.0 lacks the route for reports. This holds until the node fails, as it does for an upgrade.
+	// A proxy may refuse the route of reports. This holds until the address fails, as it does in a restart.
 	refusesReports atomic.Bool
 }
 

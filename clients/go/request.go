@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// Request and Decision have what Check and Answer cannot get: a new field
-// would break programs that write these two without the names of their fields.
-
 // A Request has checks that get one verdict: all take their tokens, or none does.
 type Request struct {
 	// Checks has 1 to 8 elements. Their longest MaxWait and SettleWithin apply to all.
@@ -80,7 +77,7 @@ func (r Request) maxWait() (longest time.Duration) {
 	return longest
 }
 
-// body does not use "all" for one check, so that nodes of release 0.3.0 understand it.
+// body does not use "all" for one check, whose answer would repeat itself as a step.
 func (r Request) body() (body requestBody) {
 	if len(r.Checks) == 1 {
 		body = r.Checks[0].step()

@@ -33,9 +33,6 @@ func parseResponse(call *call, status int, header http.Header, text []byte) (rep
 	switch {
 	case status < 500 && isTransient(status):
 		// It is not about the check.
-	case status < 500 && isProblem && isTooOldFor(call, problem.Code, text):
-		detail := `The node does not know "usage", which needs release 0.5.0 or later: upgrade it. Nothing was counted.`
-		return reply{}, &RequestError{Status: status, Code: nodeTooOld, Detail: detail}
 	case status < 500 && isProblem:
 		return reply{}, &RequestError{Status: status, Code: problem.Code, Detail: problem.Detail}
 	case status < 500:

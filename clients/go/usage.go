@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -103,25 +102,4 @@ func parseKeys(text []byte, count int) (_ reply, ok bool) {
 // isValidUsage finds elements that no node has sent, which would read as "0 used".
 func isValidUsage(usage []LimitUsage) bool {
 	return !slices.ContainsFunc(usage, func(one LimitUsage) bool { return one.Renews.IsZero() })
-}
-
-const nodeTooOld = "node_too_old"
-
-// isTooOldFor says whether a problem is how a node of release 0.4.0 rejects the usage.
-func isTooOldFor(call *call, code string, text []byte) bool {
-	if call.path == usagePath {
-		return code == "not_found"
-	}
-	var problem struct {
-		Errors []struct{ Pointer, Detail string }
-	}
-	if json.Unmarshal(text, &problem) != nil {
-		return false
-	}
-	for _, one := range problem.Errors {
-		if one.Pointer == "/usage" && strings.HasPrefix(one.Detail, "unknown property") {
-			return true
-		}
-	}
-	return false
 }

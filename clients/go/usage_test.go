@@ -11,18 +11,7 @@ import (
 	"time"
 )
 
-const (
-	month        = `{"rule":"api","rate":"1000/month","limit":1000,"used":800,"remaining":200,"renews":"2027-02-28T09:30:00.000Z"}`
-	unknownField = `{"code":"invalid_request","detail":"x","errors":[{"pointer":"/usage","detail":"unknown property"}]}`
-)
-
-// Programs of release 0.4.0 may write these types without the names of their fields.
-var (
-	_ = Check{"api", "ada", nil, nil, nil, 0, 0}
-	_ = Answer{true, "api", "under_limit", 5, 4, 0, 0, 0, nil, false, "", nil}
-	_ = Options{nil, Open, 0, "", nil, nil}
-	_ = RequestError{400, "", ""} == RequestError{}
-)
+const month = `{"rule":"api","rate":"1000/month","limit":1000,"used":800,"remaining":200,"renews":"2027-02-28T09:30:00.000Z"}`
 
 func withUsage(check Check) Request { return Request{Checks: []Check{check}, Usage: true} }
 
@@ -93,32 +82,6 @@ func TestAMalformedUsageIsAFailure(t *testing.T) {
 		var failure *Failure
 		if answer.Failure == nil || read != nil || !errors.As(err, &failure) || failure.Code != "bad_answer" {
 			t.Errorf("%s: got %+v, and %+v, %v", usage, answer, read, err)
-		}
-	}
-}
-
-func TestOnlyARejectionOfTheUsageMeansAnOldNode(t *testing.T) {
-	for problem, want := range map[string]string{
-		unknownField: "node_too_old",
-		strings.Replace(unknownField, "/usage", "/limits/0/usage", 1): "invalid_request",
-		`{"code":"invalid_request","detail":"x","errors":7}`:          "invalid_request",
-	} {
-		client, _ := recording(t, Options{}, 400, problem)
-		_, err := client.CheckAll(context.Background(), withUsage(Check{}))
-		var rejected *RequestError
-		if !errors.As(err, &rejected) || rejected.Code != want {
-			t.Errorf("%s: got %v", problem, err)
-		}
-	}
-}
-
-func TestAnOldNodeIsNotBlamedIfAnotherMayHaveCounted(t *testing.T) {
-	old := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { http.Error(w, unknownField, 400) })
-	failing := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { w.WriteHeader(http.StatusBadGateway) })
-	client := newClient(t, Options{URLs: []string{old, failing}})
-	for range 2 {
-		if answer, err := client.CheckAll(context.Background(), withUsage(Check{})); answer.Failure == nil || !answer.Failure.MayBeCounted {
-			t.Errorf("got %+v, %v", answer, err)
 		}
 	}
 }

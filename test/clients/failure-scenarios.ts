@@ -186,10 +186,11 @@ scenario('decides checks while its report gets no response', async ({ player, no
 })
 
 scenario(
-  'sends one report to a node without the route, and the count to its successor',
-  async ({ player, nodes, node, key }) => {
+  'sends one report to a proxy without the route, and the count after its next failure',
+  async ({ player, node, key }) => {
     const before = await reportedAt(node)
-    const proxy = await RecordingProxy.start((await nodes.old()).url)
+    const proxy = await RecordingProxy.start(node.url)
+    proxy.ofPaths.set(FAILURES_PATH, { status: 404 })
     const check = () => player.check({ rule: 'hundred', key, cost: 0 })
     await player.create({ urls: [proxy.url] })
     const log = player.watchLog()
@@ -202,9 +203,8 @@ scenario(
     await expect.poll(() => reportsAt(proxy)).toEqual([2])
     expect(log().filter((line) => line.includes('Weir '))).toHaveLength(2)
 
-    proxy.target = node.url
+    proxy.ofPaths.clear()
     await fail(player, proxy, 1)
     await whileChecking(player, () => reportedAt(node)).toBe(before + 3)
   },
-  '0.4.0',
 )

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, test } from 'vitest'
-import { releaseMissing } from '../e2e/upgrade/released-build.ts'
 import { Player } from './player.ts'
 import { type Ability, SCENARIOS, type Scenario } from './scenario.ts'
 import { ScenarioNodes } from './scenario-nodes.ts'
@@ -40,8 +39,6 @@ export function playScenarios(
     for (const { title, needs, play } of [...SCENARIOS, ...own]) {
       test(title, async (context) => {
         if (lacks.some((one) => one === needs)) context.skip(`${name} lacks ${needs}`)
-        const missing = needs === '0.4.0' ? releaseMissing(needs) : undefined
-        if (missing !== undefined) context.skip(missing)
         await play({ player, nodes, node: await nodes.healthy(), key: randomUUID() })
       })
     }

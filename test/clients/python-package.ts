@@ -34,12 +34,11 @@ export function pythonProgram(folder: string, script: string, ...words: string[]
 /** A real node without peers, which ends with the running test. */
 export async function nodeWith(
   rules: readonly object[],
-  program?: string,
   prefix: readonly string[] = [],
 ): Promise<RealNode> {
   const file = folderOfTest().write('rules.json', JSON.stringify({ version: 1, rules }))
   const ports = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0', '--peer-listen', 'none']
-  const node = await startNode('node', ['--rules', file, ...ports], prefix, program)
+  const node = await startNode('node', ['--rules', file, ...ports], prefix)
   onTestFinished(() => stopProcess(node.process, 'SIGKILL'))
   return node
 }

@@ -1,20 +1,12 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { runIn } from '../applications/install.ts'
-import { releasedCommand, releaseMissing } from '../e2e/upgrade/released-build.ts'
 import { buildServers } from '../support/http/http-servers.ts'
 import { mainCases, runsAllCases } from '../support/main-cases.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { playScenarios } from './play-scenarios.ts'
-import {
-  installPython,
-  nodeWith,
-  noPython,
-  PYTHON_PACKAGE,
-  pythonProgram,
-} from './python-package.ts'
+import { installPython, noPython, PYTHON_PACKAGE, pythonProgram } from './python-package.ts'
 
 const { folder } = temporaryFolder()
 let installed: Promise<void> | undefined
@@ -30,19 +22,6 @@ playScenarios('Client of Python', {
   command: () => command('player.py', 'Client'),
   lacks: ['timeouts'],
   skip: noPython,
-})
-
-test('several rules are an error at a node of release 0.3.0', async ({ skip }) => {
-  const reason = noPython ?? releaseMissing('0.3.0')
-  skip(reason !== undefined, reason)
-  const rules = [{ name: 'api', limits: [{ rate: '5/d' }] }]
-  const { url } = await nodeWith(rules, releasedCommand('0.3.0'))
-  const lines = (await runIn(folder, await command('old_node.py', url))).trim().split('\n')
-  expect(lines).toEqual(
-    ['all', 'all', 'all', 'all', 'costs'].map((field) =>
-      expect.stringMatching(`^node_too_old: .* "${field}", which needs release 0.4.0`),
-    ),
-  )
 })
 
 describe('the storage for limits, beside its memory storage', () => {

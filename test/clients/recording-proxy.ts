@@ -12,8 +12,6 @@ export interface OwnResponse {
 /** A proxy in front of a node. It records the requests, and ends with the running test. */
 export class RecordingProxy {
   url = ''
-  /** Where requests go. */
-  target: string
   connections = 0
   /** The requests that still wait in `silence`. */
   silenced = 0
@@ -27,7 +25,6 @@ export class RecordingProxy {
   readonly #server
 
   private constructor(nodeUrl: string) {
-    this.target = nodeUrl
     this.#server = createServer({ keepAliveTimeout: 72_000 }, async (request, response) => {
       const behaviour = this.ofPaths.get(`${request.url}`) ?? this.behaviour
       const body = await text(request).catch(() => '')
@@ -44,7 +41,7 @@ export class RecordingProxy {
         return
       }
       const { [STREAM_HEADER]: _, ...headers } = request.headers
-      forward(`${this.target}${request.url}`, { method: 'POST', headers }, (answer) => {
+      forward(`${nodeUrl}${request.url}`, { method: 'POST', headers }, (answer) => {
         if (behaviour === 'lose') answer.resume().on('end', () => response.destroy())
         else answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers))
       })

@@ -1,20 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { releasedCommand } from '../e2e/upgrade/released-build.ts'
 import { Authority } from '../support/network/certificates.ts'
 import { RealCluster } from '../support/processes/real-cluster.ts'
 import { type RealNode, startNode } from '../support/processes/real-node.ts'
-
-/** Release 0.4.0 can read these. */
-const OLD_RULES = `version: 1
-rules:
-  - { name: three, limits: [{ rate: 3/d }] }
-  - { name: hundred, limits: [{ rate: 100/d }] }
-  - { name: paced, limits: [{ rate: 1/s, burst: 1 }] }
-  - { name: permits, limits: [{ algorithm: concurrency, count: 1, expires: 10m }] }
-  - { name: own, limits_from_request: true, limits: [{ rate: 100/d }] }
-`
 
 /** The most limits that a rule can have. */
 const EIGHT_LIMITS = Array.from({ length: 8 }, (_, at) => ({
@@ -22,7 +11,13 @@ const EIGHT_LIMITS = Array.from({ length: 8 }, (_, at) => ({
 }))
 export const WIDE_RULE = 'wide'.repeat(8)
 
-const RULES = `${OLD_RULES}
+const RULES = `version: 1
+rules:
+  - { name: three, limits: [{ rate: 3/d }] }
+  - { name: hundred, limits: [{ rate: 100/d }] }
+  - { name: paced, limits: [{ rate: 1/s, burst: 1 }] }
+  - { name: permits, limits: [{ algorithm: concurrency, count: 1, expires: 10m }] }
+  - { name: own, limits_from_request: true, limits: [{ rate: 100/d }] }
   - { name: many, limits: [{ rate: 1000000/d, algorithm: fixed-window, opens: first-hit }] }
   - { name: quick, limits: [{ rate: 100/s, burst: 5 }] }
   - { name: ${WIDE_RULE}, limits: ${JSON.stringify(EIGHT_LIMITS)} }
@@ -80,15 +75,6 @@ export class ScenarioNodes {
     return { url, caFile: authority.cert }
   }
 
-  /** A node of release 0.4.0, which does not know `usage`. */
-  old(): Promise<RealNode> {
-    const node =
-      this.#started.get('old') ??
-      this.#start('old', ['--listen', '127.0.0.1:0'], OLD_RULES, releasedCommand('0.4.0'))
-    this.#started.set('old', node)
-    return node
-  }
-
   async stop(): Promise<void> {
     await Promise.allSettled(this.#started.values())
     await this.#processes.stop()
@@ -101,17 +87,12 @@ export class ScenarioNodes {
     return node
   }
 
-  async #start(
-    name: string,
-    flags: readonly string[],
-    rules = RULES,
-    program?: string,
-  ): Promise<RealNode> {
+  async #start(name: string, flags: readonly string[]): Promise<RealNode> {
     const { folder, nodes } = this.#processes
     const rulesFile = join(folder, `${name}.yaml`)
-    writeFileSync(rulesFile, rules)
+    writeFileSync(rulesFile, RULES)
     const alone = ['--rules', rulesFile, '--admin', '127.0.0.1:0', '--peer-listen', 'none']
-    const node = await startNode(name, [...alone, ...flags], [], program)
+    const node = await startNode(name, [...alone, ...flags])
     nodes.push(node)
     return node
   }

@@ -21,8 +21,7 @@ interface Stage {
 
 export interface Scenario {
   readonly title: string
-  /** An ability of the client, or a release in the history. */
-  readonly needs: Ability | '0.4.0' | undefined
+  readonly needs: Ability | undefined
   play(stage: Stage): Promise<void>
 }
 

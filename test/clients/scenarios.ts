@@ -283,50 +283,6 @@ scenario(
   },
 )
 
-scenario(
-  'throws if no node that answers knows the usage',
-  async ({ player, nodes, node, key }) => {
-    const old = await nodes.old()
-    const busy = await RecordingProxy.start(node.url, { status: 429 })
-    const check = { rule: 'hundred', key, usage: true }
-    const tooOld = { error: 'node_too_old' }
-    for (const urls of [[old.url], [old.url, busy.url], [busy.url, old.url]]) {
-      await player.create({ urls })
-      for (let call = 0; call < 2; call++) {
-        expect(await player.check(check)).toEqual(tooOld)
-        expect(await player.wait({ ...check, maxWaitMs: 100 })).toEqual(tooOld)
-        expect(await player.reserve(check)).toEqual(tooOld)
-        expect(await player.reserve({ ...check, maxWaitMs: 100 })).toEqual(tooOld)
-        expect(await player.usage({ rule: 'hundred', keys: [key] })).toEqual(tooOld)
-      }
-      // Nothing was counted, and the node does not count as failing.
-      expect(await player.check({ ...check, cost: 0, usage: false })).toMatchObject({
-        remaining: 100,
-      })
-    }
-  },
-  '0.4.0',
-)
-
-scenario(
-  'asks the next node if one does not know the usage',
-  async ({ player, nodes, node, key }) => {
-    const old = await RecordingProxy.start((await nodes.old()).url)
-    await player.create({ urls: [old.url, node.url] })
-    let used = 0
-    for (const op of ['check', 'check', 'wait', 'wait', 'reserve', 'reserve'] as const) {
-      const check = { rule: 'hundred', key, usage: true, ...(op === 'wait' && { maxWaitMs: 100 }) }
-      expect(await player[op](check)).toMatchObject({ used: ++used })
-    }
-    for (let call = 0; call < 2; call++) {
-      const { keys } = await player.usage({ rule: 'hundred', keys: [key] })
-      expect(keys).toMatchObject([{ usage: [{ used }] }])
-    }
-    expect(old.requests).not.toEqual([])
-  },
-  '0.4.0',
-)
-
 // Keys
 
 scenario('hashes empty keys and those above 256 bytes', async ({ player, node, key }) => {

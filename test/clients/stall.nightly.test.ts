@@ -88,7 +88,7 @@ async function countingNode() {
     `require('node:diagnostics_channel').subscribe('net.server.socket', () =>
       require('node:fs').appendFileSync(${JSON.stringify(tally)}, '.'))`,
   )
-  const node = await nodeWith(RULES, undefined, ['env', `NODE_OPTIONS=--require "${counter}"`])
+  const node = await nodeWith(RULES, ['env', `NODE_OPTIONS=--require "${counter}"`])
   return { node, accepted: () => statSync(tally).size }
 }
 

@@ -1,19 +1,13 @@
 import json
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from datetime import datetime, timezone
 
 import pytest
 from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
 
-from weir import Answer, Client, LimitUsage, RequestError
-
-UNKNOWN_FIELD = {
-    "code": "invalid_request",
-    "detail": "The request is not valid.",
-    "errors": [{"pointer": "/usage", "detail": "unknown property"}],
-}
+from weir import Client, LimitUsage
 
 
 @pytest.fixture
@@ -59,37 +53,3 @@ def test_takes_any_iterable_of_keys_but_not_one_text(client: Client, node: Scrip
     assert [one.key for one in client.usage("api", iter(["ada"])).keys or ()] == ["ada"]
     with pytest.raises(TypeError, match="list of keys"):
         client.usage("api", "ada")
-
-
-def test_only_a_rejection_of_the_usage_means_an_old_node(
-    client: Client, node: ScriptedNode
-) -> None:
-    node.always(response(UNKNOWN_FIELD, 400))
-    with pytest.raises(RequestError, match=r"node_too_old: .* release 0\.5\.0"):
-        client.check("api", "ada", usage=True)
-    for errors in (7, [7], [{"pointer": "/limits/0/usage", "detail": "unknown property"}]):
-        node.always(response(UNKNOWN_FIELD | {"errors": errors}, 400))
-        with pytest.raises(RequestError, match="invalid_request"):
-            client.check("api", "ada", usage=True)
-
-
-def test_does_not_blame_an_old_node_if_another_may_have_counted(
-    node: ScriptedNode, other_node: ScriptedNode
-) -> None:
-    node.always(response(UNKNOWN_FIELD, 400))
-    other_node.always(b"")
-    urls = [node.url, other_node.url]
-    with closing(Client(urls, on_failure="open", deadline_ms=PATIENCE_MS)) as client:
-        for _ in urls:
-            failure = client.check("api", "ada", usage=True).failure
-            assert failure is not None
-            assert (failure.code, failure.may_be_counted) == ("unreachable", True)
-
-
-def test_answers_keep_their_positional_arguments() -> None:
-    @dataclass
-    class Own(Answer):
-        note: str = ""
-
-    answer = Own(True, "under_limit", 0, 5, 4, 1, 0, False, None, {}, None, {}, "mine")
-    assert (answer.note, answer.used, answer.usage) == ("mine", None, None)

@@ -1,4 +1,4 @@
-/** Where a client says how many checks its `onFailure` has decided. Nodes up to 0.7.0 answer 404. */
+/** Where a client says how many checks its `onFailure` has decided. */
 export const FAILURES_PATH = '/v1/failures'
 /** The largest `count` of one report. */
 export const REPORTED_FAILURES_MAX = 1_000_000_000

@@ -43,7 +43,6 @@ import { noteEndpoints } from './own-requests.ts'
 import { isLikeNode } from './platform.ts'
 import { PRIORITIES } from './priority.ts'
 import { type CheckBody, firstStepOf, isJoint, probeBodyOf, toRequestBody } from './request-body.ts'
-import { NODE_TOO_OLD, WeirRequestError } from './request-error.ts'
 import { CIRCUIT_PROBE_MS } from './routing/circuit-breaker.ts'
 import { type Hold, type NodeRequest, sendWithFailover } from './routing/failover.ts'
 import { Router } from './routing/router.ts'
@@ -168,7 +167,7 @@ export class HttpClient implements UsageClient, FailureCount {
     if (answer.failure !== undefined) return
     const steps = isJoint(check) ? check.all : [{ ...check, maxWaitMs: undefined }]
     steps.forEach((step, at) => {
-      if ((answer.steps?.[at] ?? answer).permit) this.#refund(step).catch(() => undefined)
+      if ((answer.steps?.[at] ?? answer).permit) this.refund(step).catch(() => undefined)
     })
   }
 
@@ -195,10 +194,6 @@ export class HttpClient implements UsageClient, FailureCount {
         path: CHECK_PATH,
         body: JSON.stringify({ checks: bodies }),
         isRepeatable: true,
-        newField: bodies
-          .map((body) => newFieldOf(CHECK_PATH, body))
-          .sort()
-          .findLast(Boolean),
         parse: ({ body }) =>
           parseBatchAnswers(body, checks.length).map((answer, index) =>
             this.#withFallback(answer, firstStepOf(checks[index]).rule),
@@ -232,9 +227,7 @@ export class HttpClient implements UsageClient, FailureCount {
   }
 
   async usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer> {
-    const { rule, limits } = question
-    // Release 0.5.0 would reject false, too.
-    const includeBlocked = question.includeBlocked || undefined
+    const { rule, limits, includeBlocked } = question
     const descriptors = descriptorTexts(question.descriptors)
     if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
     const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {
@@ -249,7 +242,6 @@ export class HttpClient implements UsageClient, FailureCount {
         path: USAGE_PATH,
         body: JSON.stringify({ rule, keys, descriptors, limits, includeBlocked }),
         isRepeatable: true,
-        newField: USAGE_PATH,
         parse: ({ body }) => ({
           keys: parseKeyUsages(
             body,
@@ -269,20 +261,9 @@ export class HttpClient implements UsageClient, FailureCount {
   ): Promise<ReserveAnswer> {
     const body = { ...this.#toBody(check), forMs: check.forMs }
     if (check.maxWaitMs === undefined) return this.#reserve(body, false, options)
-    let canNodesWait = true
-    const ask = async (maxWaitMs: number): Promise<ReserveAnswer> => {
-      try {
-        if (canNodesWait) return await this.#reserve({ ...body, maxWaitMs }, true, options)
-      } catch (error) {
-        const isTooOld = error instanceof WeirRequestError && error.code === NODE_TOO_OLD
-        if (!isTooOld || isJoint(check) || check.usage) throw error
-        canNodesWait = false
-      }
-      return this.#reserve({ ...body, maxWaitMs: undefined }, true, options)
-    }
     const last = await waitForSlot({
       maxWaitMs: check.maxWaitMs,
-      ask,
+      ask: (maxWaitMs) => this.#reserve({ ...body, maxWaitMs }, true, options),
       answerOf: (answer) => answer,
       signal: options?.signal,
       overloadedForMs: () => this.#overloadedForMs(),
@@ -325,7 +306,6 @@ export class HttpClient implements UsageClient, FailureCount {
       {
         ...request,
         isRepeatable: true,
-        newField: costs && 'costs',
         parse: ({ body }) => parseDecision(body) as SettledReservation,
         // Only the first settlement has an effect.
         probe: () => request,
@@ -335,12 +315,7 @@ export class HttpClient implements UsageClient, FailureCount {
     )
   }
 
-  refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
-    return this.#refund(check, options)
-  }
-
-  /** Middleware watches the public method for the refunds of the application. */
-  async #refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+  async refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
       { ...ADJUSTMENT, path: '/v1/refund', check: this.#toAdjustment(check) },
       options,
@@ -407,7 +382,6 @@ export class HttpClient implements UsageClient, FailureCount {
         isRepeatable: isRepeatable || hold !== undefined,
         hold,
         queueMs: waits && hold === undefined ? check.maxWaitMs : undefined,
-        newField: newFieldOf(path, check),
         slot,
         parse: (reply, upstream) => {
           const answer = parseAnswer(reply.body, reply.headers)
@@ -549,14 +523,6 @@ function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
 }
 
 const ADJUSTMENT = { isRepeatable: false, fallback: toFailedAdjustment }
-
-/** The newest field of a check that nodes of earlier releases do not know at this path. */
-function newFieldOf(path: string, check: CheckBody): string | undefined {
-  if (path !== CHECK_PATH && path !== RESERVE_PATH) return undefined
-  if (check.usage) return 'usage'
-  if (isJoint(check)) return 'all'
-  return path === RESERVE_PATH && check.maxWaitMs !== undefined ? 'maxWaitMs' : undefined
-}
 
 function probeOf(check: Check | StepsCheck | undefined): ProbeRequest {
   return { path: CHECK_PATH, body: JSON.stringify(probeBodyOf(check)) }

@@ -1,12 +1,9 @@
-/** The code of a call that needs a later release than the nodes run. */
-export const NODE_TOO_OLD = 'node_too_old'
-
 /**
  * An error of the caller, to which `onFailure` does not apply: an unknown rule, a cost above the
  * burst, or a wrong token. Nothing was counted.
  */
 export class WeirRequestError extends Error {
-  /** A stable code: one from docs/reference/errors.md, or `NODE_TOO_OLD`. */
+  /** A stable code from docs/reference/errors.md. */
   readonly code: string
   /** What is wrong, where, and how to fix it. */
   readonly detail: string

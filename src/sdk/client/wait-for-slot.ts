@@ -25,7 +25,7 @@ interface SlotRequest<Result> {
  * Resolves when the work may start, or with a refusal as soon as it cannot start in time.
  *
  * Usually the node holds the check until its turn, and only a short delay is left. A node answers at
- * once if it runs release 0.3.0 or has too many waiters. It is asked again when the limit has room.
+ * once if it has too many waiters. It is asked again when the limit has room.
  *
  * @throws the reason of the signal.
  */
@@ -46,9 +46,7 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     const isFinal = waitMs === 0 || isTooLate || failure !== undefined
-    // The wait is capped, because a node of 0.3.0 gets a reservation without `maxWaitMs`, and a leaky
-    // bucket may then ask for any delay.
-    if (!isFinal && !signal?.aborted) await pause(Math.min(waitMs, leftMs), signal)
+    if (!isFinal && !signal?.aborted) await pause(waitMs, signal)
     if (allowed && signal?.aborted) request.abandon?.(result)
     signal?.throwIfAborted()
     if (allowed || isFinal) return result

@@ -160,7 +160,7 @@ export class FetchPool implements RequestPool {
       const headers = Object.fromEntries(response.headers)
       const text = await textOf(response)
       this.#onResponse()
-      return toOutcome({ status: response.status, headers, text }, request)
+      return toOutcome({ status: response.status, headers, text }, request.path)
     } catch (error) {
       // The error of Node only says "fetch failed".
       const root = error instanceof Error && error.cause instanceof Error ? error.cause : error

@@ -11,7 +11,6 @@ T = TypeVar("T")
 Reader = Callable[[dict[str, Any], dict[str, str]], T]
 """Reads the body and headers of a response with status 200. It raises if no node has sent it."""
 
-_NEWER_FIELDS = {"usage": "0.5.0", "all": "0.4.0", "costs": "0.4.0"}
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
 NOT_FROM_NODE = "is not from a Weir node"
 _MIDDLEWARE_CODES = ("key_missing", "quota_exceeded")  # A node never sends them to a client.
@@ -28,13 +27,6 @@ class Failure:
     detail: str
     may_be_counted: bool = False
     """If false, the call can be repeated without counting twice."""
-
-
-@dataclass(frozen=True, slots=True)
-class TooOld(Failure):
-    """A node has rejected a field of a later release. Another node may know it."""
-
-    status: int = 400
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,11 +110,6 @@ def read_outcome(
     if is_transient(status):
         return Failure("server_error", text, status >= 500)
     if is_problem:
-        for name, release in _NEWER_FIELDS.items():
-            if (path == f"/v1/{name}" and code == "not_found") or _rejects(body, name):
-                advice = f"which needs release {release} or later: upgrade it. Nothing was counted."
-                detail = f'{url} does not know "{name}", {advice}'
-                return TooOld("node_too_old", detail, status=status)
         return RequestError(body["code"], body["detail"], status)
     return Failure("bad_answer", text, status < 400)
 
@@ -137,16 +124,6 @@ def _is_code_of_node(code: object, status: int, path: str) -> bool:
     if code in _MIDDLEWARE_CODES or (code == "not_found" and path in _CHECK_PATHS):
         return False
     return status not in _ACCESS_STATUSES or code in _ACCESS_CODES
-
-
-def _rejects(problem: dict[str, Any], name: str) -> bool:
-    errors = problem.get("errors")
-    return isinstance(errors, list) and any(
-        isinstance(one, dict)
-        and one.get("pointer") == f"/{name}"
-        and str(one.get("detail")).startswith("unknown property")
-        for one in errors
-    )
 
 
 def read_answer(body: dict[str, Any], headers: dict[str, str]) -> Answer:

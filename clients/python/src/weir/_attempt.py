@@ -21,7 +21,6 @@ from ._waiting import Steps
 T = TypeVar("T")
 
 CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
-_PARTIAL_FAILURES = ("rule_not_loaded", "node_too_old")
 _QUEUE_DEADLINES_MAX = 10  # How long a call waits for a connection while other calls use them.
 _PLACE_DEADLINES_MAX = 4
 _REPEATS_MAX = 3  # For a check with an id. A proxy that reloads can break new connections, too.
@@ -260,8 +259,8 @@ class Attempt(Generic[T]):
         if self._asked_at is not None and not self._request.hold:
             self.node.pool.check_places.record_answer(monotonic() - self._asked_at)
         outcome = read_outcome(response, self.node.pool.url, self._request.path, self._request.read)
-        # A node that lacks one rule, or a newer field, still answers other checks.
-        if isinstance(outcome, Failure) and outcome.code not in _PARTIAL_FAILURES:
+        # A node that lacks one rule still answers other checks.
+        if isinstance(outcome, Failure) and outcome.code != "rule_not_loaded":
             if response.status == 503:
                 self.node.pause(response.headers.get("retry-after", ""))
             self._blame_node()

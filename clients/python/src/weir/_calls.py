@@ -201,7 +201,6 @@ class Calls:
             raise TypeError("keys must be a list of keys, not a str: write [key].")
         asked = [one if isinstance(one, UsageKey) else UsageKey(one) for one in keys]
         own = [{"key": fit_key(one.key), **_subject(one.descriptors, one.limits)} for one in asked]
-        # Release 0.5.0 would reject false, too.
         blocked = {"includeBlocked": True} if include_blocked else {}
         request = Request(
             "/v1/usage",
@@ -338,5 +337,5 @@ def _text(name: str, value: object) -> Any:
 
 
 def _fields(usage: bool = False, **fields: object) -> dict[str, Any]:
-    fields["usage"] = True if usage else None  # Release 0.4.0 would reject `false`, too.
+    fields["usage"] = True if usage else None
     return {name: value for name, value in fields.items() if value is not None}

@@ -5,7 +5,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from ._answer import Answer, Failure, RequestError, TooOld, read_answer
+from ._answer import Answer, Failure, RequestError, read_answer
 from ._attempt import CIRCUIT_OPEN, Attempt, Request
 from ._node import Node
 from ._places import Ticket
@@ -112,7 +112,6 @@ def _ask_in_order(
     deadline, hold = request.deadline, request.hold
     end = deadline + hold
     failure = CIRCUIT_OPEN
-    too_old: TooOld | None = None
     may_be_counted = False
     for index, node in enumerate(nodes):
         now = attempts.now
@@ -137,11 +136,8 @@ def _ask_in_order(
             return outcome
         if outcome.may_be_counted and not request.is_repeatable:
             return Failure(outcome.code, outcome.detail, True)
-        if isinstance(outcome, TooOld):
-            too_old = outcome
-        else:
-            failure = outcome
-            may_be_counted |= failure.may_be_counted
+        failure = outcome
+        may_be_counted |= failure.may_be_counted
     # Until the deadline, the answer of a silent node still counts.
     while attempts.pending:
         result = yield from attempts.advance(end)
@@ -151,10 +147,6 @@ def _ask_in_order(
             break
         if not isinstance(result, Failure):
             return result
-    # A missing upgrade must not look like a failure, which `on_failure` may let pass. But the
-    # error says that nothing was counted.
-    if too_old and not may_be_counted:
-        raise RequestError(too_old.code, too_old.detail, too_old.status)
     return Failure(failure.code, failure.detail, True) if may_be_counted else failure
 
 

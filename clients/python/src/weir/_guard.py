@@ -77,8 +77,6 @@ class Guard:
     def __post_init__(self) -> None:
         if self.on_failure not in (None, "open", "closed"):
             raise ValueError(f"on_failure must be 'open' or 'closed', not {self.on_failure!r}.")
-        # A program may override `check` without the newer arguments, so unused ones are left out.
-        self.only_for_check: dict[str, Any] = {"usage": True} if self.usage else {}
         self.has_permits = False
         """Whether a request has taken a permit."""
         self._origins, self._preflights = Origins(self.origins), Preflights()

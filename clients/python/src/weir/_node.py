@@ -17,7 +17,7 @@ class Node:
     def __init__(self, pool: Pool, on_answer: "Callable[[Node], None]") -> None:
         self.pool = pool
         self.refuses_reports = False
-        """A node of 0.7.0 lacks the route. This holds until it fails, as it does for an upgrade."""
+        """A proxy may refuse the route. This holds until the address fails, as in a restart."""
         self._on_answer = on_answer
         self.answered_at = -math.inf
         self.abandoned_at = -math.inf

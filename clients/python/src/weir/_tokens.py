@@ -31,7 +31,7 @@ class Tokens:
     def take(self, check: Check, reserves: bool = False) -> Answer | Denial:
         ask = self._client().reserve if reserves else self._client().check
         try:
-            answer = ask(**check.arguments, **self._guard.only_for_check)
+            answer = ask(**check.arguments, usage=self._guard.usage)
         except RequestError as error:
             if plain := check.after_rejection():
                 return self.take(plain)
@@ -50,10 +50,9 @@ class Tokens:
 
     def _cancel(self, answer: Answer) -> Answer | None:
         if answer.permit:
-            # Beside a permit, tokens return only under this name, which release 0.4.0 rejects.
-            with suppress(RequestError):
-                costs = {f"{self._guard.rule}/tokens": 0}
-                return self._client().settle_steps(answer.reservation, costs)
+            # Beside a permit, tokens return only under this name.
+            costs = {f"{self._guard.rule}/tokens": 0}
+            return self._client().settle_steps(answer.reservation, costs)
         return self._client().settle(answer.reservation, 0)
 
 
@@ -65,7 +64,7 @@ class AsyncTokens:
 
     async def take(self, check: Check, reserves: bool = False) -> Answer | Denial:
         ask = self._client().reserve if reserves else self._client().check
-        asked = in_own_task(ask(**check.arguments, **self._guard.only_for_check))
+        asked = in_own_task(ask(**check.arguments, usage=self._guard.usage))
         try:
             answer = await asyncio.shield(asked)
         except RequestError as error:

@@ -23,7 +23,7 @@ export type StreamedCheck = readonly [
 
 /**
  * `[id, WITHDRAWN]` in place of a check says that the client no longer waits for it. A node that reads both at
- * once, because it is late, skips the check. Nodes up to 0.5.0 answer with a problem, which the client ignores.
+ * once, because it is late, skips the check.
  */
 export const WITHDRAWN = 0
 

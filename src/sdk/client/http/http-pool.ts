@@ -129,7 +129,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
     }
     this.#onUsed(connection, this.#heardMs)
     this.#openConnections()
-    request?.onEnd(toOutcome(response, request))
+    request?.onEnd(toOutcome(response, request.path))
   }
 
   onError(connection: HttpConnection, error: Error): void {

@@ -1,7 +1,7 @@
 import { invalidAnswer, isObject, type ResponseHeaders } from '../answer.ts'
 import { ForeignResponse, LimiterFailure, parseRetryAfterMs } from '../failure.ts'
 import { PRIORITIES, PRIORITY_HEADER } from '../priority.ts'
-import { NODE_TOO_OLD, WeirRequestError } from '../request-error.ts'
+import { WeirRequestError } from '../request-error.ts'
 
 export interface ResponseMessage {
   readonly status: number
@@ -34,15 +34,9 @@ const ACCESS_CODES: ReadonlySet<string> = new Set(['unauthorized', 'read_only_to
 /** Every node has these paths. */
 const CHECK_PATHS: ReadonlySet<string> = new Set(['/v1/check', '/v1/reserve'])
 
-/** What the meaning of a response depends on: see `PendingRequest`. */
-interface Asked {
-  readonly path: string
-  readonly newField?: string | undefined
-}
-
-export function toOutcome({ status, headers, text }: ResponseMessage, asked: Asked): Outcome {
+export function toOutcome({ status, headers, text }: ResponseMessage, path: string): Outcome {
   const body = parseJson(text)
-  if (status < 200 || status >= 300) return problemOutcome(status, headers, body, asked)
+  if (status < 200 || status >= 300) return problemOutcome(status, headers, body, path)
   return body === undefined && text !== '' ? invalidAnswer() : { body, headers }
 }
 
@@ -51,7 +45,7 @@ export function problemOutcome(
   status: number,
   headers: ResponseHeaders,
   body: unknown,
-  { path, newField }: Asked,
+  path: string,
 ): LimiterFailure | WeirRequestError {
   const { code, detail } = isObject(body) ? body : {}
   const hasDetail = typeof code === 'string' && typeof detail === 'string'
@@ -72,12 +66,6 @@ export function problemOutcome(
       rejectedPriority: PRIORITIES.find((priority) => priority === headers[PRIORITY_HEADER]),
     })
   }
-  const isUnknownPath = code === 'not_found' && newField?.startsWith('/')
-  if (newField !== undefined && (isUnknownPath || isUnknownField(body, newField))) {
-    const release = newField.endsWith('usage') ? '0.5.0' : '0.4.0'
-    const advice = `The node does not know "${newField}", which needs release ${release} or later: upgrade it. Nothing was counted.`
-    return new WeirRequestError(NODE_TOO_OLD, advice, status)
-  }
   if (isProblem && status >= 400 && !isTransient(status)) {
     return new WeirRequestError(code, message, status)
   }
@@ -92,15 +80,6 @@ export function problemOutcome(
 function isCodeOfNode(code: string, status: number, path: string): boolean {
   if (MIDDLEWARE_CODES.has(code) || (code === 'not_found' && CHECK_PATHS.has(path))) return false
   return status < 401 || status > 405 || ACCESS_CODES.has(code)
-}
-
-/** Whether the problem says that the node's schema lacks this field, also within a batch. */
-function isUnknownField(problem: unknown, field: string): boolean {
-  const errors = isObject(problem) && Array.isArray(problem.errors) ? problem.errors : []
-  return errors.some(
-    (error) =>
-      `${error?.pointer}`.endsWith(`/${field}`) && `${error.detail}`.startsWith('unknown property'),
-  )
 }
 
 function parseJson(text: string): unknown {

@@ -26,8 +26,6 @@ export interface HttpRequest {
 /** A request that has not ended. */
 export interface PendingRequest extends HttpRequest {
   readonly onEnd: (outcome: Outcome) => void
-  /** A field of the body that nodes of release 0.3.0 reject. */
-  readonly newField?: string | undefined
   /** False while it waits for a connection: then the node cannot have executed it. */
   isSent: boolean
   /** What carries it. Destroying that ends only this request. */

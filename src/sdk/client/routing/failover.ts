@@ -5,7 +5,6 @@ import { addressOf } from '../http/endpoint.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
 import type { PendingRequest, RequestPool } from '../http/request-pool.ts'
 import type { Priority } from '../priority.ts'
-import { NODE_TOO_OLD, WeirRequestError } from '../request-error.ts'
 import type { Upstream } from './upstream.ts'
 
 /** A request that any node can answer. */
@@ -23,8 +22,6 @@ export interface NodeRequest<Result> {
   readonly hold?: Hold | undefined
   /** How much longer than its deadline it may wait for a free connection. */
   readonly queueMs?: number | undefined
-  /** A field of the body, or the path, that nodes of earlier releases reject. Then the next node is asked. */
-  readonly newField?: string | undefined
   /** @throws LimiterFailure if this is not the response of a node. */
   parse(reply: Reply, upstream: Upstream): Result
 }
@@ -81,12 +78,6 @@ export interface Settle<Result> {
   reject(error: unknown): void
 }
 
-/**
- * Errors after which a node of a later release may still execute the request. Release 0.3.0 cannot read
- * a reservation of several rules, and calls it invalid.
- */
-const CODES_OF_OLDER_NODES: ReadonlySet<string> = new Set([NODE_TOO_OLD, 'invalid_reservation'])
-
 interface Attempt extends PendingRequest {
   readonly upstream: Upstream
 }
@@ -114,10 +105,6 @@ class Failover<Result> {
   #queuedMs = 0
   #repeats = 0
   #isFirstNode = true
-  /** The error of a node that may be too old for the request. */
-  #tooOld: WeirRequestError | undefined
-  /** The failure of a node that may have executed the request. */
-  #uncertain: LimiterFailure | undefined
   readonly #onAbort: (() => void) | undefined
 
   constructor(
@@ -164,7 +151,7 @@ class Failover<Result> {
   }
 
   #post(upstream: Upstream, body: string, timeoutMs: number, checkId: string | undefined): void {
-    const { path, hold, newField, fitsStream, isRepeatable } = this.#request
+    const { path, hold, fitsStream, isRepeatable } = this.#request
     const request: Attempt = {
       path,
       body,
@@ -173,7 +160,6 @@ class Failover<Result> {
       priority: this.#priority,
       isHeld: hold !== undefined,
       isRepeatable,
-      newField,
       fitsStream,
       traceparent: this.#traceparent,
       isSent: false,
@@ -201,7 +187,6 @@ class Failover<Result> {
     if (outcome instanceof Error) {
       const isBroken = outcome instanceof LimiterFailure && outcome.code === 'unreachable'
       if (isBroken && checkId !== undefined && this.#repeats++ < REPEATS_MAX) {
-        if (outcome.mayBeCounted) this.#uncertain = outcome
         this.#post(upstream, body, timeoutMs, checkId)
         return
       }
@@ -211,11 +196,7 @@ class Failover<Result> {
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
     if (result instanceof ForeignResponse) result.from(addressOf(upstream.endpoint))
     upstream.recordResult(result)
-    if (result instanceof LimiterFailure && result.mayBeCounted) this.#uncertain = result
-    if (result instanceof WeirRequestError && CODES_OF_OLDER_NODES.has(result.code)) {
-      this.#tooOld = result
-      if (upstream === this.#latest || this.#pending.length === 0) this.askNext()
-    } else if (!(result instanceof LimiterFailure)) {
+    if (!(result instanceof LimiterFailure)) {
       this.#stop()
       if (result instanceof Error) this.#settle.reject(result)
       else this.#settle.resolve(result)
@@ -273,10 +254,7 @@ class Failover<Result> {
 
   #reject(failure: LimiterFailure): void {
     this.#stop()
-    // A missing upgrade must not look like a failure, which `onFailure` may let pass. But the error
-    // says that nothing was counted.
-    const error = this.#tooOld && (this.#uncertain ?? this.#tooOld)
-    this.#settle.reject(failure.mayBeCounted ? failure : (error ?? failure))
+    this.#settle.reject(failure)
   }
 
   #stop(): void {

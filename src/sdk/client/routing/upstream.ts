@@ -20,7 +20,7 @@ export class Upstream {
   /** Whether the last response to a single check has asked for ids. */
   usesIds = false
   readonly sendReport: SendReport
-  /** A node of 0.7.0 lacks the route. This holds until the node fails, as it does for an upgrade. */
+  /** A proxy may refuse the route of reports. This holds until the address fails, as it does in a restart. */
   refusesReports = false
   /** Called when the node has shown that it works. */
   onResponse: (() => void) | undefined

@@ -12,17 +12,16 @@ export class ResultReader {
   readonly #templates: WholeAnswer[1][] = []
 
   /**
-   * Call it for each result in their order, also if its check was cancelled. `newField`: see
-   * `PendingRequest`.
+   * Call it for each result in their order, also if its check was cancelled.
    *
    * @throws Error if this is not the result of a node.
    */
-  read(result: readonly unknown[], newField: string | undefined): Outcome {
+  read(result: readonly unknown[]): Outcome {
     const [, second, third] = result
     if (typeof second === 'number') return this.#readSimilar(result as SimilarAnswer)
     if (isObject(second) && isObject(third)) {
       const [, problem, headers] = result as StreamedProblem
-      return problemOutcome(problem.status, headers, problem, { path: '/v1/check', newField })
+      return problemOutcome(problem.status, headers, problem, '/v1/check')
     }
     if (!isObject(second) || !isObject(second.headers)) throw invalidResult()
     const [, body, template = -1] = result as WholeAnswer

@@ -254,7 +254,7 @@ export class StreamConnection {
     if (!Array.isArray(results)) throw invalidResult()
     for (const result of results) {
       if (!Array.isArray(result) || !Number.isInteger(result[0])) throw invalidResult()
-      const outcome = this.#results.read(result, this.#sent.get(result[0])?.newField)
+      const outcome = this.#results.read(result)
       this.#sent.take(result[0])?.onEnd(outcome)
     }
   }

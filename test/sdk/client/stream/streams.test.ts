@@ -133,9 +133,9 @@ test('one bad check fails alone', async () => {
   expect(relay.lineSizes).toEqual([3])
 })
 
-test('a node of release 0.3.0 offers no stream, and gets no upgrade', async () => {
-  const old = await startScripted(() => ({ status: 200, body: DECISION }))
-  const relay = await Relay.start(old.url)
+test('a server that offers no stream gets no upgrade', async () => {
+  const plain = await startScripted(() => ({ status: 200, body: DECISION }))
+  const relay = await Relay.start(plain.url)
   const client = openClient(relay.url)
   for (let round = 0; round < 5; round++) await checkMany(client, 4)
   expect([relay.count('POST /v1/check'), relay.count('GET /v1/stream')]).toEqual([20, 0])

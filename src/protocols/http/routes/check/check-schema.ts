@@ -194,7 +194,7 @@ export const TIMEOUT_HEADER = 'weir-timeout-ms'
 export const TIMEOUT_MS_MAX = 999_999
 export const TIMEOUT_PATTERN = /^[1-9][0-9]{0,5}$/
 
-/** The header that asks the node to hold a check until its turn. Nodes of 0.3.0 ignore it. */
+/** The header that asks the node to hold a check until its turn. */
 export const WAIT_HEADER = 'weir-wait'
 
 export const CHECK_ID_LENGTH_MAX = 64
