@@ -210,13 +210,11 @@ groups:
           runbook: docs/operation/alerts.md#weirlatencyhigh
 
       - alert: WeirOverloaded
-        # Requests with a low priority are meant to be refused. The last line is for nodes of release
-        # 0.1.0, which do not tell the priorities.
+        # Requests with a low priority are meant to be refused.
         expr: >-
           sum by (job, instance) (
             rate(rate_limiter_shed_requests_total{priority!="low"}[3m])
             or rate(rate_limiter_shed_total{reason="connections"}[3m])
-            or rate(rate_limiter_shed_total[3m]) unless on (job, instance) rate_limiter_shed_requests_total
           ) > 0
         for: 3m
         labels: { severity: critical }

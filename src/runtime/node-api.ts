@@ -152,10 +152,7 @@ export interface MemberStatus {
   /** Milliseconds since its last message; 0 for this node itself, null if there was none. */
   readonly heardMsAgo: number | null
   readonly addresses: readonly string[]
-  /**
-   * The release of Weir that it runs. Null while it is unknown. Nodes of release 0.1.0 do not
-   * report releases.
-   */
+  /** The release of Weir that it runs. Null while it is unknown. */
   readonly release?: string | null
   /** The version of the protocol on the link to it. Null without a link. */
   readonly protocolVersion?: number | null
@@ -209,8 +206,8 @@ export interface NodeStatus extends Readiness {
   readonly untrustedProxies?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
-  /** Whether the node uses the protocol of large clusters. Absent before release 0.6.0. */
-  readonly isLarge?: boolean
+  /** Whether the node uses the protocol of large clusters. */
+  readonly isLarge: boolean
   /** Members that may have taken all copies of some keys with them. Absent: none. */
   readonly lostCopies?: readonly string[]
   /**
@@ -235,7 +232,7 @@ export interface NodeStatus extends Readiness {
    * received all of them from its peers, and still lacks some. `withoutEffect`: those that do not
    * fit the rules file, and why; only the admin listener has it.
    */
-  readonly managedLimits?: {
+  readonly managedLimits: {
     readonly count: number
     readonly complete: boolean
     readonly withoutEffect?: readonly string[]

@@ -215,11 +215,6 @@ const CASES: Readonly<Record<string, Case>> = {
         [`rate_limiter_shed_total{${NODE},reason="connections"}`]: '0+1x99',
         ...shedRequests({ low: '0x99', normal: '0x99', high: '0x99' }),
       },
-      // Release 0.1.0 does not tell the priorities.
-      {
-        [`rate_limiter_shed_total{${OTHER},reason="lag"}`]: '0+1x99',
-        ...shedRequests({ low: '0+1x99', normal: '0x99', high: '0x99' }),
-      },
     ],
     // Only low priorities are rejected.
     health: {

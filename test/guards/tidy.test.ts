@@ -19,7 +19,6 @@ const ENTRIES = [
   'src/sdk/middleware/fastify.ts',
   'src/sdk/middleware/express.ts',
   'src/cli/main.ts',
-  'crdt/index.ts',
   'sim/command/main.ts',
   'ui/main.ts',
 ]

@@ -19,7 +19,6 @@ const NAME = '@example/limiter'
 const MODULES = [
   'weir',
   'weir/client',
-  'weir/crdt',
   'weir/express',
   'weir/fastify',
   'weir/fetch',

@@ -62,8 +62,8 @@ async function probeReadiness(admin: string, access: AccessOptions): Promise<Doc
     path,
   })
   const first = await ask('/readyz')
-  // The health check of the image also runs for `weir ratelimit`. In 0.4.0, that has no `/readyz`.
-  const isForGateways = first.status === 404 || GATEWAY_PORT_HEADER in first.headers
+  // The health check of the image also runs for `weir ratelimit`.
+  const isForGateways = GATEWAY_PORT_HEADER in first.headers
   const { status, path } = isForGateways ? await ask('/healthcheck') : first
   if (status === 200) return { check: 'ready', result: 'pass', detail: 'it accepts requests' }
   const mend = 'wait until it has started and joined; its log says what is missing'

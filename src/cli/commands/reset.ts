@@ -10,9 +10,8 @@ interface ResetCommandOptions extends AdminCommandOptions {
   readonly descriptor: ReadonlyMap<string, string>
 }
 
-/** Nodes before release 0.3.0 do not say whether anything was counted. */
 interface ResetAnswer extends CheckAnswer {
-  readonly counted?: boolean
+  readonly counted: boolean
   readonly tiers?: readonly string[]
   readonly missingRegions?: readonly string[]
   readonly hasUnknownLimits?: boolean
@@ -26,7 +25,7 @@ export async function reset(options: ResetCommandOptions, terminal: Terminal): P
   const body = { rule, key, descriptors: Object.fromEntries(descriptor) }
   const request = { method: 'POST', path: '/v1/reset', body } as const
   const answer = await requestObject<ResetAnswer>(admin, request, options, 'allowed')
-  const { counted = true, similarKeys = [], tiers, missingRegions = [], advice } = answer
+  const { counted, similarKeys = [], tiers, missingRegions = [], advice } = answer
   if (answer.hasUnknownLimits && output !== 'json')
     terminal.print(terminal.bold('reset: the key has all its tokens again'))
   // A region that has not answered may have counts.

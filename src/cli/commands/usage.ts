@@ -50,7 +50,7 @@ function printUsage(report: KeyReport, terminal: Terminal): void {
   printMissing(missing, terminal)
 }
 
-/** What the limits count. Unlike the rows, it is complete. Nodes of release 0.4.0 do not send it. */
+/** What the limits count. Unlike the rows, it is complete. */
 function presentLines(present: KeyReport['present']): string[] {
   if (present === undefined) return []
   const { usage, tier, isTierAssumed, noVerdict } = present

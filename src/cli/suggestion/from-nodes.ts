@@ -1,5 +1,4 @@
 import { countText } from '../../base/terminal/count-text.ts'
-import { CommandError } from '../../base/terminal/exit-code.ts'
 import type { PeakList } from '../../insight/keys/usage/cluster-peaks.ts'
 import type { KeyPeak } from '../../insight/keys/usage/key-peaks.ts'
 import type { AdminCommandOptions } from '../node-client.ts'
@@ -24,11 +23,6 @@ export async function adviceFromNodes(
     'peaks',
   )
   const { targets, storedSince, missing } = list
-  if (targets === undefined) {
-    const message =
-      'the node is of an earlier release, whose usage lacks tiers and settlements: upgrade it, or use --log'
-    throw new CommandError(message, { exit: 'rejected' })
-  }
   const suggestions = targets.map((use) => {
     const count = peakCount(use, options)
     const refused = use.peaks.filter(({ most }) => most > count).length

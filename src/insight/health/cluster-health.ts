@@ -104,7 +104,7 @@ export class ClusterHealth {
       return id !== status.id ? [{ ...value, name }] : []
     })
     const missing = [...(status.missing ?? []), ...others.flatMap((other) => other.missing)]
-    const { complete = true } = status.managedLimits ?? {}
+    const { complete } = status.managedLimits
     const withoutEffect = limits.problems.slice(0, PROBLEMS_MAX)
     return {
       ...status,

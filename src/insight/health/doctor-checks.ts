@@ -89,7 +89,7 @@ const OWN_CHECKS = ['reload', 'seeds', 'keys', 'event-loop', 'overload', 'proxie
  * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each
  * new check that a working cluster may not pass belongs here.
  */
-export const ADVISORY_CHECKS: readonly string[] = ['start', 'seeds', 'overshoot']
+const ADVISORY_CHECKS: readonly string[] = ['start', 'seeds', 'overshoot']
 
 /** Whether the checks find nothing but advice, on this node and on the others. */
 export function isHealthy(status: NodeStatus): boolean {
@@ -154,13 +154,11 @@ function checkRules({ rules, members }: NodeStatus): ReturnType<DoctorCheck> {
   }
   const unknown = others.filter(({ settings }) => settings === null)
   if (unknown.length === 0) return pass(`all nodes enforce version ${rules.version}`)
-  const fix = 'try again when they are linked; older versions of Weir do not report their rules'
+  const fix = 'try again when they are linked'
   return warn(`unknown rules version: ${namesOf(unknown)}`, fix)
 }
 
 function checkManagedLimits({ managedLimits }: NodeStatus): ReturnType<DoctorCheck> {
-  if (managedLimits === undefined)
-    return pass('this release has no limits that are set at run time')
   const { count, complete, withoutEffect = [] } = managedLimits
   if (complete && withoutEffect.length > 0) {
     const fix = 'restore their rules, or remove them with "weir limits rm"'
@@ -276,12 +274,7 @@ function checkSeeds({ restartsAlone }: NodeStatus): ReturnType<DoctorCheck> {
   return warn(detail, 'give each node at least two nodes as --seeds, or a name that lists all')
 }
 
-/** A node that does not report its mode gets the longer time of a large cluster. */
-function checkHeartbeats({
-  members,
-  settings,
-  isLarge = true,
-}: NodeStatus): ReturnType<DoctorCheck> {
+function checkHeartbeats({ members, settings, isLarge }: NodeStatus): ReturnType<DoctorCheck> {
   const others = otherMembers(members)
   const intervals = [settings, ...others.map((member) => member.settings)]
   const intervalMs = Math.max(...intervals.map((known) => known?.gossipIntervalMs ?? 0))

@@ -7,8 +7,7 @@ export interface ReservedTokens {
   readonly rule: string
   readonly key: KeyHash
   readonly cost: number
-  /** Absent in ids of version 2. */
-  readonly source?: ReservationSource | undefined
+  readonly source: ReservationSource
 }
 
 /** What its id says about a reservation. Its own fields are those of its first rule. */
@@ -45,22 +44,18 @@ export interface ReservationSource {
  */
 export type RegionOfTokens = readonly [name: string, hi: number, lo: number, resets?: number]
 
-type SourcedTokens = ReservedTokens & { readonly source: ReservationSource }
-
 export interface NewReservation extends Pick<Reservation, 'askedMs' | 'expiresMs'> {
-  readonly tokens: readonly [SourcedTokens, ...SourcedTokens[]]
+  readonly tokens: readonly [ReservedTokens, ...ReservedTokens[]]
   readonly uncounted: readonly UncountedRule[]
 }
 
 /**
  * The text of an id depends on its version:
  *
- * - 2: the name of the counter. It is only read. Releases up to 0.2.0 write it, and so does 0.3.0 while
- *   its cluster has another release.
  * - 3: a `SourceTuple` as JSON.
  * - 4: a `JointTuple` as JSON, for several rules.
  */
-const VERSIONS = { counter: 2, source: 3, joint: 4 }
+const VERSIONS = { source: 3, joint: 4 }
 const SIGNATURE_BYTES = 12
 /**
  * Version, nonce, hash (high, low), cost, `askedMs`, and the time from then until it expires. The text
@@ -162,7 +157,7 @@ type JointTuple = readonly [
   uncounted: readonly UncountedRule[],
 ]
 
-function toTuple({ rule, source }: SourcedTokens): SourceTuple {
+function toTuple({ rule, source }: ReservedTokens): SourceTuple {
   const { key, tier, isFromRequest, resets, region } = source
   const tuple = [rule, key, resets, isFromRequest ? 1 : 0] as const
   if (region !== undefined) return [...tuple, tier ?? null, region]
@@ -184,7 +179,6 @@ function readText(
   version: number,
   text: string,
 ): Pick<Reservation, 'rule' | 'source' | 'more' | 'uncounted'> {
-  if (version === VERSIONS.counter) return { rule: text }
   if (version === VERSIONS.source) return fromTuple(JSON.parse(text))
   const [first, more, uncounted]: JointTuple = JSON.parse(text)
   return {

@@ -206,12 +206,12 @@ export class Reservations {
 
   /** Whether the key was reset since the reservation, and whether in the region of the reservation. */
   async #findResets({ key, source }: ReservedTokens): Promise<readonly [boolean, boolean]> {
-    const [, hi = 0, lo = 0, before] = source?.region ?? []
+    const [, hi = 0, lo = 0, before] = source.region ?? []
     const [count, inRegion = 0] = await Promise.all([
       this.#resets.countOf(key),
       before === undefined ? undefined : this.#resets.countOf({ hi, lo }),
     ])
-    const isReset = count > (source?.resets ?? Number.POSITIVE_INFINITY)
+    const isReset = count > source.resets
     return [isReset, before === undefined ? isReset : inRegion > before]
   }
 
@@ -291,9 +291,8 @@ export class Reservations {
     evaluator: RuleEvaluator,
   ): Promise<RuleCheckResult> {
     const { rule: reserved, source } = tokens
-    const ofRequest = source?.isFromRequest ? this.#limitsOf(tokens) : undefined
-    const present =
-      source && evaluator.prepareKnown(ruleNameOf(reserved), source.key, ofRequest, source)
+    const ofRequest = source.isFromRequest ? this.#limitsOf(tokens) : undefined
+    const present = evaluator.prepareKnown(ruleNameOf(reserved), source.key, ofRequest, source)
     // The key may have other limits by now. If it has the same counter, it has kept its tokens.
     const isSameCounter =
       present?.type === 'counted' && present.request.rule === ruleOfLimitsName(reserved)
@@ -306,7 +305,7 @@ export class Reservations {
     // Its present limits determine whether only permits return.
     const unused = this.#returnedOf(counted, used)
     const hasMoved = !isSameCounter && present?.type === 'counted'
-    if (source !== undefined && isReturned && unused > 0) {
+    if (isReturned && unused > 0) {
       const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
       await this.#driver.ordered.returnCopies(
         'undo',
@@ -315,7 +314,7 @@ export class Reservations {
       )
     }
     // Without a tier in the reservation, the present one is only the default.
-    if (excess > 0 && hasMoved && [undefined, source?.tier].includes(present.matched.tier))
+    if (excess > 0 && hasMoved && [undefined, source.tier].includes(present.matched.tier))
       // This comes first, because the key would otherwise carry the other penalty here as well.
       await this.#driver.adjust('penalise', { ...present.request, cost: excess })
     const spare =
@@ -336,7 +335,7 @@ export class Reservations {
     if (excess > 0) this.#observer?.observeCharge?.(present.matched, excess)
     if (
       isSameCounter &&
-      source?.region === undefined &&
+      source.region === undefined &&
       evaluator.verdicts.isSingleStep(present.request)
     ) {
       return toRuleAnswer(state, present.matched)
@@ -356,8 +355,7 @@ export class Reservations {
     const { rule, key, source } = tokens
     const regions = this.#regions
     const own = { action, rule, key, cost, ageMs }
-    // Ids of release 0.3.0 do not say which region has counted their tokens.
-    if (source?.region === undefined) return regions.here(own, returnsAll)
+    if (source.region === undefined) return regions.here(own, returnsAll)
     const [region, hi, lo] = source.region
     const inRegion = (correction: Correction) => {
       if (region === regions.ownRegion) return regions.here(correction, returnsAll)

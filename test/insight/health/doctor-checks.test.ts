@@ -282,15 +282,6 @@ describe('the checks of weir doctor', () => {
     },
   )
 
-  it('only give advice unless release 0.5.0 has them, so that exit codes stay', () => {
-    const released =
-      `ready reload rules limits adapt members heard views clocks keys event-loop overload
-      proxies partition copies gossip settings releases keyring regions capacity nodes`.split(/\s+/)
-    expect([...DOCTOR_CHECKS.keys()].filter((one) => !released.includes(one))).toEqual(
-      ADVISORY_CHECKS,
-    )
-  })
-
   it('each have a test with a problem, except `capacity`, which only informs', () => {
     expect(new Set([...PROBLEMS.map(([check]) => check), 'capacity'])).toEqual(
       new Set(DOCTOR_CHECKS.keys()),

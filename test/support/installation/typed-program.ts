@@ -20,7 +20,6 @@ import Fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import express from 'express'
 import { createNode, type WeirNode } from 'weir'
 import { createClient } from 'weir/client'
-import { fold } from 'weir/crdt'
 import { rateLimit } from 'weir/fastify'
 import { rateLimit as limitExpress } from 'weir/express'
 
@@ -34,7 +33,7 @@ export async function main(): Promise<void> {
   app.get('/', { config: { weir: { key: (${request}) => request.ip } } }, async () => 'ok')
   express().use(limitExpress({ client, rule: 'a', key: (request) => request.ip ?? '' }))
   const answer = await node.check({ rule: 'a', key: 'alice' })
-  if (answer.type === 'answer') console.log(answer.remaining, typeof fold)
+  if (answer.type === 'answer') console.log(answer.remaining)
   const { statusCode } = await node.app.inject('/livez')
   console.log(statusCode)
 }

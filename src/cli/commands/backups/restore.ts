@@ -229,7 +229,7 @@ function droppedLines(dropped: readonly DroppedCounts[]): string[] {
       .map(({ node, counts }) => `${countText(counts, 'count')} at ${node}`)
     const rest = group.length - listed.length
     const others = rest > 0 ? ` and some at ${countText(rest, 'more node')}` : ''
-    // Earlier releases of this command may not know the reason.
+    // A node of the next release may give a reason that this command does not know.
     return `rule ${rule}: ${listed.join(', ')}${others}: ${DROP_TEXTS[reason] ?? reason}`
   })
 }

@@ -114,11 +114,6 @@ async function readUsages(
     return answer.keys
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
-    if (error.message.includes('includeBlocked'))
-      throw new CommandError(
-        `${url} runs release 0.5.0, which shows no ended periods: upgrade it`,
-        { cause: error, exit: error.exit },
-      )
     // The node names a key by its place in the request.
     const toLine = (_: string, at: string) => `line ${batch[Number(at)]?.line}`
     const lines = error.message

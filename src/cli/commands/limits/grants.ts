@@ -65,13 +65,10 @@ export async function showGrants(options: SelectionOptions, terminal: Terminal):
   return 'ok'
 }
 
-/** Never rejects, because a node of release 0.5.0 has no such list. */
-export function hasGrants(admin: string, access: AccessOptions): Promise<boolean> {
+export async function hasGrants(admin: string, access: AccessOptions): Promise<boolean> {
   const request = { method: 'GET', path: `${PATH}?limit=1` } as const
-  return requestObject<GrantPage>(admin, request, access, 'grants').then(
-    ({ grants }) => grants.length > 0,
-    () => false,
-  )
+  const { grants } = await requestObject<GrantPage>(admin, request, access, 'grants')
+  return grants.length > 0
 }
 
 function rowOf(grant: GrantView): string[] {

@@ -41,8 +41,8 @@ export interface PeakList {
   readonly storedSince?: string
   /** The nodes that have not answered, or store no usage. */
   readonly missing: readonly string[]
-  /** The same for the limits of the rule, or of each tier that it has used. Absent in release 0.3.0. */
-  readonly targets?: readonly TargetUse[]
+  /** The same for the limits of the rule, or of each tier that it has used. */
+  readonly targets: readonly TargetUse[]
 }
 
 /** What keys have asked of the limits of a rule or tier. Keys with their own limits are left out. */

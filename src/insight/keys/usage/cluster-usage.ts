@@ -36,7 +36,7 @@ export interface UsageList {
   readonly rows: readonly UsageRow[]
   /** The sum of the rows. */
   readonly used: number
-  /** The rows have no use, although the key may have had some. Nodes of release 0.4.0 do not send it. */
+  /** The rows have no use, although the key may have had some. */
   readonly isUnrecorded?: true
   readonly refused: number
   /**
