@@ -3,11 +3,9 @@ export { KEYS_MAX } from './base/options/assert-node-options.ts'
 export type { ClusterOptions } from './base/options/cluster-options.ts'
 export { createNode } from './compose/create-node.ts'
 export type { NodeOptions } from './compose/node-options.ts'
-export type { JointNode, UsageNode, WeirNode } from './compose/weir-node.ts'
+export type { WeirNode } from './compose/weir-node.ts'
 export type { Reloaded } from './control/reload/rules-reloader.ts'
 export type { Adjustment, Rejection } from './core/limiter/check.ts'
-export type { LimitPolicy, Rate, Rule } from './core/limiter/policy.ts'
-export type { RuleBook } from './rules/book/rule-book.ts'
 export type {
   CheckStep,
   JointCheck,
@@ -21,11 +19,8 @@ export type { Forgotten, Joined, RefusedOrder } from './runtime/cluster/cluster-
 export type {
   ClusterStatus,
   KeyInspection,
-  ListeningNode,
   MemberReport,
   NodeStatus,
   Readiness,
-  RunningNode,
-  ValueNodeCalls,
 } from './runtime/node-api.ts'
 export type { Clock } from './runtime/timing/clock.ts'

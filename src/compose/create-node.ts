@@ -1,7 +1,6 @@
-import type { ValueNodeCalls } from '../runtime/node-api.ts'
 import type { NodeOptions } from './node-options.ts'
 import { startNode } from './start-node.ts'
-import type { UsageNode } from './weir-node.ts'
+import type { WeirNode } from './weir-node.ts'
 
 // Applications compile the types of all that this file exports. So `startNode`, whose types reach
 // into the servers and their libraries, has a file of its own.
@@ -12,6 +11,6 @@ import type { UsageNode } from './weir-node.ts'
  * @throws RulesError if the rules are invalid. Error if an option is unknown or missing, or if an
  * address, a key file or an identity cannot be used. Nothing is left running then.
  */
-export function createNode(options: NodeOptions): Promise<ValueNodeCalls & UsageNode> {
+export function createNode(options: NodeOptions): Promise<WeirNode> {
   return startNode(options, (node) => options.beforeJoin?.(node))
 }

@@ -14,8 +14,8 @@ import type { CertificateFiles, TlsListener } from '../protocols/server/auth/cer
 import { parseTenantKey } from '../protocols/server/overload/tenant-key.ts'
 import type { WholeMode } from '../rules/book/rule-book.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
-import type { ListeningNode } from '../runtime/node-api.ts'
 import type { Clock } from '../runtime/timing/clock.ts'
+import type { WeirNode } from './weir-node.ts'
 
 /** How a key is stored or logged. */
 export const KEY_FORMS = ['text', 'hash'] as const
@@ -110,7 +110,7 @@ export interface NodeOptions extends EnvoyOptions {
    * Called with the new node before it looks for other nodes, for example to open its listeners. If it
    * throws, no other node notices, and `createNode` rejects.
    */
-  readonly beforeJoin?: (node: ListeningNode) => void | Promise<void>
+  readonly beforeJoin?: (node: WeirNode) => void | Promise<void>
   /**
    * `false`: the node counts alone, so each server admits the full limit. Absent: the same, with a
    * warning in production.

@@ -23,8 +23,8 @@ import { openRecorders } from '../telemetry/open-recorders.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
-import { toWeirNode } from './to-weir-node.ts'
-import type { UsageNode } from './weir-node.ts'
+import { type NodeWithBook, toWeirNode } from './to-weir-node.ts'
+import type { WeirNode } from './weir-node.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
 const HAND_OVER_INCOMPLETE =
@@ -39,9 +39,9 @@ export interface OwnProcess {
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
   options: NodeOptions,
-  beforeJoin: (node: UsageNode, listeners: Pick<NodeRuns, 'listen'>) => void | Promise<void>,
+  beforeJoin: (node: NodeWithBook, listeners: Pick<NodeRuns, 'listen'>) => void | Promise<void>,
   ownProcess?: OwnProcess,
-): Promise<UsageNode> {
+): Promise<WeirNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)

@@ -1,15 +1,16 @@
 import { FieldWarnings } from '../base/options/field-warnings.ts'
-import type { Rejection } from '../core/limiter/check.ts'
+import type { RuleBook } from '../rules/book/rule-book.ts'
 import {
   type JointCheck,
   OTHER_DECISIONS,
-  type RuleAnswer,
   type RuleCheck,
 } from '../rules/evaluation/rule-answer.ts'
+import type { UsageRequest } from '../rules/evaluation/usage.ts'
+import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import { OVERLOADED_REJECTION, overloadedAnswer } from '../runtime/checks/check-shedding.ts'
 import type { CheckInput } from '../runtime/checks/checks.ts'
 import type { NodeRuns } from './node-runs.ts'
-import type { UsageNode } from './weir-node.ts'
+import type { WeirNode } from './weir-node.ts'
 
 const CHECK_FIELDS = [
   'all',
@@ -29,8 +30,11 @@ const CHECK_FIELDS = [
 ]
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
 
+/** The middleware and `weir serve` also read the rules of a node. They are no part of its public type. */
+export type NodeWithBook = WeirNode & { readonly book: RuleBook }
+
 /** The library: what a program sees of the components of its node. */
-export function toWeirNode(runs: NodeRuns): UsageNode {
+export function toWeirNode(runs: NodeRuns): NodeWithBook {
   const checks = () => runs.current.checks
   const status = () => runs.current.runtime.status
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
@@ -51,9 +55,6 @@ export function toWeirNode(runs: NodeRuns): UsageNode {
     get name() {
       return status().name
     },
-    get rules() {
-      return status().rules
-    },
     get book() {
       return status().book
     },
@@ -70,10 +71,9 @@ export function toWeirNode(runs: NodeRuns): UsageNode {
     },
     check(request: RuleCheck | JointCheck) {
       examine(request)
-      // A check that names its rule is rejected at once or not at all.
-      return check(request) as RuleAnswer | Rejection | Promise<RuleAnswer>
+      return check(request)
     },
-    checkRequest: (facts, cost) => check({ facts, cost }),
+    checkRequest: (facts: RequestFacts, cost) => check({ facts, cost }),
     async reserve(request: RuleCheck | JointCheck, forMs?: number) {
       examine(request)
       const result = await checks().reserve(request, forMs)
@@ -82,18 +82,15 @@ export function toWeirNode(runs: NodeRuns): UsageNode {
     },
     settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
       checks().settle(id, cost).then(yieldIfFallback),
-    adjust(action, request) {
+    adjust(action, request: RuleCheck) {
       const result = checks().adjust(action, request)
       return result instanceof Promise || result.type === 'rejected'
         ? result
         : yieldIfFallback(result)
     },
-    usage: (request) => checks().usage(request),
-    mistake: (request) => checks().validate(request),
-    atOnce: (ask) => runs.current.runtime.driver.atOnce(ask),
+    usage: (request: UsageRequest) => checks().usage(request),
     report: (report) => runs.current.control.adaptiveLimits.report(report),
     reload: (rules) => runs.afterRestart(({ control }) => control.reloader.reload(rules)),
-    rule: (name) => status().rule(name),
     readiness: () =>
       runs.isRestarting ? { ready: false, state: 'joining' } : status().readiness(),
     cluster: () => status().cluster(),

@@ -2,16 +2,23 @@ import type { FastifyInstance } from 'fastify'
 import type { LoadReport } from '../control/adaptive/controller/load-totals.ts'
 import type { Reloaded, RulesSource } from '../control/reload/rules-reloader.ts'
 import type { Rejection } from '../core/limiter/check.ts'
-import type { JointNodeCalls, ListeningNode, UsageNodeCalls } from '../runtime/node-api.ts'
+import type { RunningNode } from '../runtime/node-api.ts'
 
 /** A node in this process. */
-export interface WeirNode extends ListeningNode {
+export interface WeirNode extends RunningNode {
   /** The HTTP server for checks, for `inject` or to mount. Without TLS, `listen` opens its port. */
   readonly app: FastifyInstance
   /** The HTTP server for operators. */
   readonly admin: FastifyInstance
   /** The addresses at which peers reach this node. Empty for a single node. */
   readonly peerAddresses: readonly string[]
+  /** Adds a listener for checks at `host:port` or `unix:/path`, and returns its URL. */
+  listen(address: string): Promise<string>
+  listenAdmin(address: string): Promise<string>
+  /** Adds a listener for Envoy's rate limit protocol. Address and URL as above. */
+  listenRls(address: string): Promise<string>
+  /** Adds a listener for Redis clients, which check keys with `CL.THROTTLE`. Address as above. */
+  listenRedis(address: string): Promise<string>
   /**
    * Replaces the rules, or reloads them from their source. Usage is kept, up to the new bursts.
    *
@@ -36,9 +43,3 @@ export interface WeirNode extends ListeningNode {
    */
   close(): Promise<void>
 }
-
-/** A `WeirNode` that also takes several rules in one check. */
-export type JointNode = WeirNode & JointNodeCalls
-
-/** What `createNode` returns: a `JointNode` that also reads the usage of keys. */
-export type UsageNode = JointNode & UsageNodeCalls

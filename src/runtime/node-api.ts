@@ -1,8 +1,7 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
 import type { WithValues } from '../base/descriptor-values.ts'
 import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
-import type { OnPartition, Rule } from '../core/limiter/policy.ts'
-import type { RuleBook } from '../rules/book/rule-book.ts'
+import type { OnPartition } from '../core/limiter/policy.ts'
 import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
 import type { KeyUsage, UsageRequest } from '../rules/evaluation/usage.ts'
 import type { RequestFacts } from '../rules/matching/request-facts.ts'
@@ -17,44 +16,51 @@ import type { DoctorResult } from './status/doctor-result.ts'
 /** What programs can ask a node in their own process. */
 export interface RunningNode {
   readonly name: string
-  /** The rules that the node enforces. */
-  readonly book: RuleBook
   /**
    * Decides a check. The answer is immediate if this node owns the key, has a lease or has cached a
    * refusal. Otherwise it is a promise, which resolves at the latest after the forward timeouts.
    * It is also a promise while an earlier adjustment of its key waits for another node.
    * Never throws or rejects.
+   *
+   * With `all`, all steps take their tokens, or none does. `each` of the answer has the answer of each step.
    */
-  check(request: RuleCheck): RuleAnswer | Rejection | Promise<RuleAnswer>
-  /** Runs `ask` with the clock frozen: all its checks have the same time. `ask` is synchronous. */
-  atOnce<Result>(ask: () => Result): Result
-  /** Returns the rejection that `check` would return now. Decides and counts nothing. */
-  mistake(request: RuleCheck): Rejection | undefined
+  check(
+    request: WithValues<RuleCheck | JointCheck>,
+  ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
   /**
    * Checks a request under all rules that match it; see `VerdictMaker`. Without `cost`, each rule
    * uses its own. The promise resolves like that of `check`.
    */
   checkRequest(
-    facts: RequestFacts,
+    facts: WithValues<RequestFacts>,
     cost?: number,
   ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
   /**
    * Gives tokens of a key back, takes tokens even above the limit, or resets the key. The answer
    * has the new state of the key. A promise resolves like that of `check`.
    */
-  adjust(action: Adjustment, request: RuleCheck): RuleAnswer | Rejection | Promise<RuleAnswer>
+  adjust(
+    action: Adjustment,
+    request: WithValues<RuleCheck>,
+  ): RuleAnswer | Rejection | Promise<RuleAnswer>
   /**
    * Takes tokens, to be settled within `forMs`. Default: one minute, or the time after which
-   * permits expire. See `Reservations`.
+   * permits expire. One id settles all steps. See `Reservations`.
    */
-  reserve(request: RuleCheck, forMs?: number): Promise<Reserved<RuleAnswer> | Rejection>
-  settle(id: string, cost: number): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
-  /** Returns one of `rules` by its name. */
-  rule(name: string): Rule | undefined
+  reserve(
+    request: WithValues<RuleCheck | JointCheck>,
+    forMs?: number,
+  ): Promise<Reserved<RuleAnswer> | Rejection>
   /**
-   * All rules that count: those of the file, and one for each tier and override, with its own name.
+   * `cost` can name the rules of the steps. A step that is not named keeps its reserved cost, but its
+   * permits return. For several steps, a plain number must be 0 unless all reserved the same cost.
    */
-  readonly rules: readonly Rule[]
+  settle(
+    id: string,
+    cost: number | Readonly<Record<string, number>>,
+  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
+  /** What up to 1,000 keys have used of each limit, in their order. It changes nothing. */
+  usage(request: WithValues<UsageRequest>): Promise<KeyUsage[] | Rejection>
   readiness(): Readiness
   cluster(): ClusterStatus
   status(): NodeStatus
@@ -68,60 +74,6 @@ export interface RunningNode {
     key: string,
     descriptor?: (name: string) => string | undefined,
   ): KeyInspection | Rejection
-}
-
-/**
- * The methods of `RunningNode` for checks with several steps. It does not require them itself, because
- * programs implement it.
- */
-export interface JointNodeCalls {
-  /** All steps take their tokens, or none does. `each` of the answer has the answer of each step. */
-  check(request: RuleCheck | JointCheck): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
-  /** One id settles all steps. */
-  reserve(
-    request: RuleCheck | JointCheck,
-    forMs?: number,
-  ): Promise<Reserved<RuleAnswer> | Rejection>
-  /**
-   * `cost` can name the rules of the steps. A step that is not named keeps its reserved cost, but its
-   * permits return. For several steps, a plain number must be 0 unless all reserved the same cost.
-   */
-  settle(
-    id: string,
-    cost: number | Readonly<Record<string, number>>,
-  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
-}
-
-/** Like `JointNodeCalls`, for the usage of keys. */
-export interface UsageNodeCalls {
-  /** What up to 1,000 keys have used of each limit, in their order. It changes nothing. */
-  usage(request: UsageRequest): Promise<KeyUsage[] | Rejection>
-}
-
-/** The node of `createNode` also takes numbers and dates as descriptors. */
-export interface ValueNodeCalls {
-  check(request: WithValues<RuleCheck | JointCheck>): ReturnType<JointNodeCalls['check']>
-  reserve(
-    request: WithValues<RuleCheck | JointCheck>,
-    forMs?: number,
-  ): ReturnType<JointNodeCalls['reserve']>
-  checkRequest(
-    facts: WithValues<RequestFacts>,
-    cost?: number,
-  ): ReturnType<RunningNode['checkRequest']>
-  adjust(action: Adjustment, request: WithValues<RuleCheck>): ReturnType<RunningNode['adjust']>
-  usage(request: WithValues<UsageRequest>): ReturnType<UsageNodeCalls['usage']>
-}
-
-/** A running node with listeners for other programs. */
-export interface ListeningNode extends RunningNode {
-  /** Adds a listener for checks at `host:port` or `unix:/path`, and returns its URL. */
-  listen(address: string): Promise<string>
-  listenAdmin(address: string): Promise<string>
-  /** Adds a listener for Envoy's rate limit protocol. Address and URL as above. */
-  listenRls(address: string): Promise<string>
-  /** Adds a listener for Redis clients, which check keys with `CL.THROTTLE`. Address as above. */
-  listenRedis(address: string): Promise<string>
 }
 
 /** A partition or another node's failure never makes a node unready. A node that the others refuse is `joining`. */

@@ -1,19 +1,17 @@
 import { expect, test } from 'vitest'
 import { compile } from './surface/compiler.ts'
 
-// Programs of 0.5.0 read descriptors as text. Programs of 0.6.0 also write numbers and dates.
-
 const FILE = `${import.meta.dirname}/program.ts`
 const HEAD = `
-  import type { createNode, UsageNode } from 'weir'
-  import type { Check, Client, createClient, UsageClient } from 'weir/client'
+  import type { createNode, WeirNode } from 'weir'
+  import type { Client, createClient } from 'weir/client'
   import type { LimitOptions, StepOptions } from 'weir/express'
   import type * as fastify from 'weir/fastify'
   import type * as web from 'weir/fetch'
   declare const client: ReturnType<typeof createClient>
   declare const node: Awaited<ReturnType<typeof createNode>>
-  declare const inner: UsageClient
-  declare const innerNode: UsageNode
+  declare const inner: Client
+  declare const innerNode: WeirNode
   declare const request: never
   const ann = { rule: 'api', key: 'ann' }`
 
@@ -32,47 +30,24 @@ const OPTIONS = [
   'web.RateLimitOptions',
 ]
 
-test('a program passes on what the option `descriptors` returns, and reads it as text', () => {
+test('`Client` and `WeirNode` have all methods of a created client and node', () => {
+  const program = `
+    const created: [typeof client, typeof node] = [inner, innerNode]
+    void inner.usage({ rule: 'api', keys: ['ann'] })
+    void innerNode.check({ all: [ann] })`
+  expect(errorsOf(program)).toEqual([])
+})
+
+test('a program passes on what the option `descriptors` returns', () => {
   const functions = OPTIONS.map(
     (type) => `
-    void async function (options: ${type}, plain: Client): Promise<string | undefined> {
+    void async function (options: ${type}) {
       const descriptors = (await options.descriptors?.(request)) ?? undefined
-      const check: Check = { ...ann, descriptors }
-      await plain.refund({ ...check, descriptors: { ...descriptors, region: 'eu' } })
-      await inner.usage({ rule: 'api', keys: ['ann'], descriptors })
-      await innerNode.check({ ...ann, descriptor: (name) => descriptors?.[name] })
-      new URLSearchParams(descriptors)
-      Object.values(descriptors ?? {}).map((value) => value.trim())
-      return descriptors?.plan?.toUpperCase()
+      await client.refund({ ...ann, descriptors: { ...descriptors, region: 'eu' } })
+      await node.check({ ...ann, descriptor: (name) => descriptors?.[name] })
     }`,
   )
   expect(errorsOf(functions.join('\n'))).toEqual([])
-})
-
-test('a wrapper with the type of a created client or node passes its arguments on', () => {
-  const ofClient = [
-    'check',
-    'slot',
-    'checkAll',
-    'checkKeys',
-    'reserve',
-    'refund',
-    'penalty',
-    'usage',
-  ]
-  const wrapper = (outer: string, target: string, name: string, list = 'first') =>
-    `{ const own: Pick<typeof ${outer}, '${name}'> = { ${name}: (${list}) => ${target}.${name}(${list}) } }`
-  const program = [
-    ...ofClient.map((name) => wrapper('client', 'inner', name)),
-    ...['reserve', 'checkRequest', 'usage'].map((name) => wrapper('node', 'innerNode', name)),
-    wrapper('node', 'innerNode', 'adjust', 'action, check'),
-    'const whole: [typeof client, typeof node] = [inner, innerNode]',
-    'const ask = (...given: Parameters<typeof node.check>) => innerNode.check(...given)',
-    `const reading: Pick<typeof client, 'penalty'> = {
-      penalty: (check) => inner.penalty({ ...ann, key: check.descriptors?.team?.trim() ?? '' }),
-    }`,
-  ]
-  expect(errorsOf(program.join('\n'))).toEqual([])
 })
 
 function writing(value: string): string[] {

@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { createNode, type NodeOptions, RulesError, type WeirNode } from '../../src/index.ts'
 import { request } from '../rules/request.ts'
 import { postCheck } from '../support/http/http-servers.ts'
+import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/processes/real-node.ts'
@@ -99,7 +100,7 @@ describe('createNode', () => {
     ['text', 'version: 1\nrules:\n  - { name: demo, limits: [{ rate: 100/s }] }\n'],
   ])('accepts rules as %s', async (_, rules) => {
     const node = await singleNode({ rules })
-    expect(node.rules).toEqual([
+    expect(bookOf(node).coreRules).toMatchObject([
       { name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] },
     ])
   })

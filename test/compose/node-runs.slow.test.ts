@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createNode, type WeirNode } from '../../src/index.ts'
+import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 
@@ -40,7 +41,7 @@ test('a node that starts again keeps its addresses and its reloaded rules', asyn
   setWallClock(0)
   await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
   expect(events).toContain('restarting')
-  expect([node.peerAddresses, node.rules[0]?.name]).toEqual([peerAddresses, 'second'])
+  expect([node.peerAddresses, bookOf(node).definitions[0]?.name]).toEqual([peerAddresses, 'second'])
   await expect.poll(async () => (await fetch(`${url}/readyz`)).status, PATIENT).toBe(200)
 })
 
@@ -55,12 +56,12 @@ test('a member starts again if its time is far ahead of its wall clock and its p
 
 test('while a node starts again, no answer is exact, and no reload is lost', async () => {
   const { node, events } = await joinWithClock(3_600_000)
-  const formerBook = node.book
+  const formerBook = bookOf(node)
   setWallClock(0)
   while (!events.includes('restarting')) await setImmediate()
   const answers = new Set<string>()
   let reloaded: Promise<unknown> | undefined
-  while (node.book === formerBook) {
+  while (bookOf(node) === formerBook) {
     const answer = await node.check({ rule: 'first', key: 'a', cost: 0 })
     answers.add(answer.type === 'answer' ? answer.consistency : answer.code)
     await setImmediate()
@@ -70,7 +71,7 @@ test('while a node starts again, no answer is exact, and no reload is lost', asy
   await reloaded
   await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
   expect([...answers]).toEqual(['partitioned'])
-  expect(node.rules.map(({ name }) => name)).toEqual(['first', 'second'])
+  expect(bookOf(node).definitions.map(({ name }) => name)).toEqual(['first', 'second'])
 })
 
 test('a node that is closed while it starts again stays closed', async () => {

@@ -1,6 +1,6 @@
 import { limitsName } from '../../core/limiter/tables/limits-name.ts'
 import type { Matched } from '../../rules/book/find-limits.ts'
-import type { Unmatched } from '../../rules/book/rule-book.ts'
+import type { RuleBook, Unmatched } from '../../rules/book/rule-book.ts'
 import type { Change } from '../../rules/book/run-time-limits.ts'
 import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
 import type { AnswerReason, LimitsInput, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
@@ -106,7 +106,7 @@ export interface NodeUsage {
   readonly heardMsAgo: number | null
 }
 
-export type ExplainableNode = Pick<RunningNode, 'book' | 'cluster' | 'inspect'>
+export type ExplainableNode = Pick<RunningNode, 'cluster' | 'inspect'> & { readonly book: RuleBook }
 
 interface NamedKey {
   readonly key: string

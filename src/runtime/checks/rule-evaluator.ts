@@ -102,7 +102,7 @@ export class RuleEvaluator {
     return this.book.hasCanaries ? observeGroups(() => this.#decide(group)) : this.#decide(group)
   }
 
-  /** See `RunningNode.mistake`. */
+  /** Returns the rejection that a check would get now. Decides and counts nothing. */
   validate(input: CheckInput): Rejection | undefined {
     const simple = this.#simpleRequest(input)
     if (simple !== undefined) return this.#validateRequest(simple)

@@ -59,7 +59,7 @@ export class Status {
     return this.#driver.timeMs()
   }
 
-  /** See `RunningNode.rules`. */
+  /** All rules that count: those of the file, and one for each tier and override, with its own name. */
   get rules(): readonly Rule[] {
     const states = [...this.#driver.core.limiter.rules]
     return states.map((state) => state.rule).filter((rule) => !rule.isInternal && !rule.isIdle)

@@ -1,4 +1,4 @@
-import type { WithValues } from '../../base/descriptor-values.ts'
+import type { DescriptorValues } from '../../base/descriptor-values.ts'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { LimitsInput, OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import type {
@@ -24,7 +24,7 @@ export interface Check {
    */
   readonly cost?: number | undefined
   /** Names and values by which the rule can choose its tier and billing day. */
-  readonly descriptors?: Readonly<Record<string, string>> | undefined
+  readonly descriptors?: DescriptorValues | undefined
   /**
    * The limits of this key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow it with
    * `limits_from_request`. Default: the limits of the rule.
@@ -121,19 +121,27 @@ export interface CallOptions {
  * it is aborted.
  */
 export interface Client {
+  /**
+   * How many checks `onFailure` has decided since the client was created. When a node answers again, the
+   * client adds them to its metric `rate_limiter_client_failures_total`.
+   */
+  readonly failureCount: number
   /** Decides one check. If no node responds within `deadlineMs`, `onFailure` answers. */
-  check(check: Check, options?: CallOptions): Promise<ClientAnswer>
+  check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer>
   /**
    * Like `check`, but resolves when the work may start. Calls wait in the order of their arrival. It
    * is denied as soon as its turn cannot come within `maxWaitMs`, and then takes nothing. Answers
    * within `maxWaitMs` plus `deadlineMs`.
    */
-  slot(check: Check & { readonly maxWaitMs: number }, options?: CallOptions): Promise<ClientAnswer>
+  slot(
+    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
+    options?: CallOptions,
+  ): Promise<ClientAnswer>
   /**
    * Decides up to 1,000 checks in one call, independently. The answers have the same order. An
    * invalid check has an error in place of its answer.
    */
-  checkAll(checks: readonly Check[], options?: CallOptions): Promise<BatchAnswer[]>
+  checkAll(checks: readonly (Check | StepsCheck)[], options?: CallOptions): Promise<BatchAnswer[]>
   /**
    * Decides many keys of one rule in one call, independently. This costs less than `checkAll`. Each
    * field of the answer is a list with one element for each key, in their order. If any key is
@@ -144,16 +152,18 @@ export interface Client {
    * Like `check`, for work whose cost is known only afterwards: takes an estimate, which `settle`
    * corrects.
    */
-  reserve(check: ReserveCheck, options?: CallOptions): Promise<ReserveAnswer>
+  reserve(check: ReserveCheck | ReserveStepsCheck, options?: CallOptions): Promise<ReserveAnswer>
   /**
    * Returns the tokens that were not needed, or takes the missing ones, even above the limit. Only
    * the first settlement of a reservation counts, so this can always be repeated. Returns undefined
    * if nothing was reserved.
    */
   settle(
-    settlement: Settlement,
+    settlement: Settlement | StepsSettlement,
     options?: CallOptions,
   ): Promise<SettledReservation | FailedAdjustment | undefined>
+  /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
+  usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
   /** Returns tokens, never above the burst. The answer is the state of the key afterwards. */
   refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
@@ -165,62 +175,4 @@ export interface Client {
    * be called twice.
    */
   close(): Promise<void>
-}
-
-/**
- * A `Client` that also takes several rules in one check. `Client` itself does not require this, because
- * programs implement it.
- */
-export type JointClient = Client & JointClientCalls
-
-/** A `JointClient` that also reads the usage of keys. */
-export type UsageClient = JointClient & UsageClientCalls
-
-interface UsageClientCalls {
-  /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
-  usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
-}
-
-interface JointClientCalls {
-  check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer>
-  slot(
-    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
-    options?: CallOptions,
-  ): Promise<ClientAnswer>
-  checkAll(checks: readonly (Check | StepsCheck)[], options?: CallOptions): Promise<BatchAnswer[]>
-  reserve(check: ReserveCheck | ReserveStepsCheck, options?: CallOptions): Promise<ReserveAnswer>
-  settle(
-    settlement: Settlement | StepsSettlement,
-    options?: CallOptions,
-  ): Promise<SettledReservation | FailedAdjustment | undefined>
-}
-
-/** The client of `createClient` also counts its failures. */
-export interface FailureCount {
-  /**
-   * How many checks `onFailure` has decided since the client was created. When a node answers again, the
-   * client adds them to its metric `rate_limiter_client_failures_total`. Only a wrapper or test double lacks it.
-   */
-  readonly failureCount?: number
-}
-
-/** The client of `createClient` also takes numbers and dates as descriptors. */
-export interface ValueClientCalls {
-  check(check: WithValues<Check | StepsCheck>, options?: CallOptions): Promise<ClientAnswer>
-  slot(
-    check: WithValues<Check | StepsCheck> & { readonly maxWaitMs: number },
-    options?: CallOptions,
-  ): Promise<ClientAnswer>
-  checkAll(
-    checks: readonly WithValues<Check | StepsCheck>[],
-    options?: CallOptions,
-  ): Promise<BatchAnswer[]>
-  checkKeys(check: WithValues<KeysCheck>, options?: CallOptions): Promise<KeysAnswer>
-  reserve(
-    check: WithValues<ReserveCheck | ReserveStepsCheck>,
-    options?: CallOptions,
-  ): Promise<ReserveAnswer>
-  refund(check: WithValues<Check>, options?: CallOptions): Promise<Decided | FailedAdjustment>
-  penalty(check: WithValues<Check>, options?: CallOptions): Promise<Decided | FailedAdjustment>
-  usage(question: WithValues<UsageQuestion>, options?: CallOptions): Promise<UsageAnswer>
 }

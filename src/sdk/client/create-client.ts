@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import { FieldWarnings } from '../../base/options/field-warnings.ts'
-import type { FailureCount, UsageClient, ValueClientCalls } from './client.ts'
+import type { Client } from './client.ts'
 import {
   COMMON_OPTIONS,
   type CommonClientOptions,
@@ -67,9 +67,7 @@ function openFilesMax(): number {
  *
  * @throws Error for an invalid option.
  */
-export function createClient(
-  options: WithDefaultUrl<ClientOptions>,
-): ValueClientCalls & UsageClient & FailureCount {
+export function createClient(options: WithDefaultUrl<ClientOptions>): Client {
   if (options !== undefined) assertOptions('createClient', options, CLIENT_OPTIONS)
   const endpoints = readEndpoints(options?.url, { format: ENDPOINT_FORMAT, hasUnixSockets: true })
   const { onFailure, deadlineMs, token } = readCommonOptions(options)

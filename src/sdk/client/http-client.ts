@@ -23,7 +23,7 @@ import {
 import type {
   CallOptions,
   Check,
-  FailureCount,
+  Client,
   KeysCheck,
   ReserveCheck,
   ReserveStepsCheck,
@@ -31,7 +31,6 @@ import type {
   Step,
   StepsCheck,
   StepsSettlement,
-  UsageClient,
   UsageQuestion,
 } from './client.ts'
 import { type FailureCode, LimiterFailure } from './failure.ts'
@@ -99,7 +98,7 @@ const STREAMED_LENGTH_MAX = 4_096
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(?:-[\w-]{0,64})?$/
 
 /** The calls of `weir/client` and `weir/fetch`, which bring their own pools. */
-export class HttpClient implements UsageClient, FailureCount {
+export class HttpClient implements Client {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions

@@ -20,8 +20,6 @@ export type {
   CallOptions,
   Check,
   Client,
-  FailureCount,
-  JointClient,
   KeysCheck,
   ReserveCheck,
   ReserveStepsCheck,
@@ -29,9 +27,7 @@ export type {
   Step,
   StepsCheck,
   StepsSettlement,
-  UsageClient,
   UsageQuestion,
-  ValueClientCalls,
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export type { FailureCode } from './failure.ts'

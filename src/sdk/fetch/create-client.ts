@@ -1,5 +1,5 @@
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
-import type { FailureCount, UsageClient, ValueClientCalls } from '../client/client.ts'
+import type { Client } from '../client/client.ts'
 import {
   COMMON_OPTIONS,
   type CommonClientOptions,
@@ -38,9 +38,7 @@ const CLIENT_OPTIONS: OptionSpec<ClientOptions> = {
  *
  * @throws Error for an invalid option.
  */
-export function createClient(
-  options: WithDefaultUrl<ClientOptions>,
-): ValueClientCalls & UsageClient & FailureCount {
+export function createClient(options: WithDefaultUrl<ClientOptions>): Client {
   if (options !== undefined) assertOptions('createClient', options, CLIENT_OPTIONS)
   const endpoints = readEndpoints(options?.url, { format: URL_FORMAT, hasUnixSockets: false })
   const { onFailure, deadlineMs, token } = readCommonOptions(options)

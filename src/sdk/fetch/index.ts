@@ -13,11 +13,7 @@ export type {
   CallOptions,
   Check,
   Client,
-  FailureCount,
-  JointClient,
-  UsageClient,
   UsageQuestion,
-  ValueClientCalls,
 } from '../client/client.ts'
 export type { FailureCode } from '../client/failure.ts'
 export { addressKey } from '../client/keys.ts'

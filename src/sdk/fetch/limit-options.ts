@@ -1,7 +1,7 @@
 import type { DescriptorValues } from '../../base/descriptor-values.ts'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import type { ClientAnswer, FallbackAnswer } from '../client/answer.ts'
-import type { Check, JointClient } from '../client/client.ts'
+import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
 import { ORIGINS_OPTION, type Origins } from '../guard/cors-headers.ts'
 
@@ -20,7 +20,7 @@ export type Count =
   | ((request: Request, response: Response) => Awaitable<boolean | number>)
 
 export interface RateLimitOptions {
-  readonly client: JointClient
+  readonly client: Client
   /** The name of a rule. */
   readonly rule: string
   /** Who is limited. Default: the key of the request's `address`. */

@@ -1,5 +1,5 @@
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
-import type { JointClient, Step } from '../client/client.ts'
+import type { Client, Step } from '../client/client.ts'
 
 /** The answer to the check of a request, from a sidecar or a node in this process. */
 export type LimitAnswer = Omit<NodeAnswer, 'headers'> | FallbackAnswer
@@ -32,7 +32,7 @@ export const RESERVATION_MS_MAX = 3_600_000
 
 /** Undefined if nothing was reserved. */
 export function settleWith(
-  client: Partial<Pick<JointClient, 'settle'>>,
+  client: Partial<Pick<Client, 'settle'>>,
   reservation: string | undefined,
 ): Settle | undefined {
   if (reservation === undefined) return undefined
@@ -44,7 +44,7 @@ export function settleWith(
   }
 }
 
-export function adjustWith(client: Partial<Pick<JointClient, 'refund' | 'penalty'>>): Adjust {
+export function adjustWith(client: Partial<Pick<Client, 'refund' | 'penalty'>>): Adjust {
   return async (action, { rule, key, cost, descriptors, limits }) => {
     const answer = await client[action]?.({ rule, key, cost, descriptors, limits })
     if (answer === undefined) throw new Error(`The client has no method \`${action}\`.`)

@@ -1,10 +1,12 @@
 import { type List, parseList } from 'structured-headers'
+import type { WithValues } from '../../base/descriptor-values.ts'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { Rejection } from '../../core/limiter/check.ts'
 import {
   type HeaderFamily,
   legacyHeaders,
   RateLimitHeaders,
+  type RuleBookSource,
   serializeRateLimit,
 } from '../../protocols/http/rate-limit-headers.ts'
 import type {
@@ -13,9 +15,9 @@ import type {
   RuleAnswer,
   RuleCheck,
 } from '../../rules/evaluation/rule-answer.ts'
-import type { JointNodeCalls, RunningNode } from '../../runtime/node-api.ts'
+import type { RunningNode } from '../../runtime/node-api.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
-import type { Check, Client, JointClient, Step, StepsCheck } from '../client/client.ts'
+import type { Check, Client, Step, StepsCheck } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
 import { isJoint } from '../client/request-body.ts'
 import { WeirRequestError } from '../client/request-error.ts'
@@ -28,21 +30,17 @@ import {
   type UsedTokens,
 } from '../guard/limiter-result.ts'
 
-interface Reporting {
-  report(report: LoadReport): unknown
+/** The part of a node that limits requests. */
+interface LimiterNode extends Pick<RunningNode, 'check' | 'reserve' | 'settle' | 'adjust'> {
+  report?(report: LoadReport): unknown
 }
 
-/** The part of a node that limits requests. `reserve` and `settle` are for `count`, `adjust` for permits. */
-type LimiterNode = Pick<RunningNode, 'check' | 'book'> &
-  Partial<Pick<RunningNode, 'reserve' | 'settle' | 'adjust'> & Reporting>
-
-/** The part of a client that limits requests. Without `slot`, waiting requests have no order. */
-type LimiterClient = Pick<Client, 'check'> &
-  Partial<Pick<Client, 'slot' | 'reserve' | 'settle' | 'refund' | 'penalty'> & Reporting>
+/** A test double needs only the methods that its limits use. Without `slot`, waiting requests have no order. */
+type LimiterClient = Pick<Client, 'check'> & Partial<Client>
 
 /** What decides checks: a sidecar over HTTP, or a node in this process, from `createNode`. */
 export type Source =
-  | { readonly client: Client | LimiterClient; readonly node?: undefined }
+  | { readonly client: LimiterClient; readonly node?: undefined }
   | { readonly node: LimiterNode; readonly client?: undefined }
 
 /** What the limiter needs to know about a request besides its check. */
@@ -74,20 +72,18 @@ export function createLimiterAdapter(
   source: Source,
   { headers: family, priority }: AdapterOptions,
 ): LimiterAdapter {
-  // The types of `Source` do not require joint checks, because programs implement them. Only the
-  // option `all` leads to such calls.
   return source.client === undefined
-    ? createNodeAdapter(source.node as JointLimiterNode, family ?? 'draft-11', priority)
-    : createClientAdapter(source.client as JointLimiterClient, family, priority)
+    ? createNodeAdapter(source.node, family ?? 'draft-11', priority)
+    : createClientAdapter(source.client, family, priority)
 }
 
-type JointLimiterClient = Pick<JointClient, 'check'> & Partial<JointClient>
-type JointLimiterNode = Pick<LimiterNode, 'book' | 'adjust'> &
-  Pick<JointNodeCalls, 'check'> &
-  Partial<JointNodeCalls>
+/** A node from `createNode` has its rules, although its public type does not show them. */
+export function hasRuleBook(node: unknown): node is RuleBookSource {
+  return (node as Partial<RuleBookSource>).book !== undefined
+}
 
 function createClientAdapter(
-  client: JointLimiterClient,
+  client: LimiterClient,
   family: HeaderFamily | undefined,
   priority: Priority | undefined,
 ): LimiterAdapter {
@@ -106,7 +102,8 @@ function createClientAdapter(
     },
     async reserve(check, { signal, traceparent }) {
       const callOptions = optionsOf(traceparent)
-      if (client.reserve === undefined) throw missingMethod('client')
+      if (client.reserve === undefined)
+        throw new Error('The option "count" needs a client with `reserve`.')
       const { reservation, expiresInMs, ...answer } = await client.reserve(
         { ...check, forMs: RESERVATION_MS_MAX },
         signal === undefined ? callOptions : { ...callOptions, signal },
@@ -119,11 +116,11 @@ function createClientAdapter(
 }
 
 function createNodeAdapter(
-  node: JointLimiterNode,
+  node: LimiterNode,
   family: HeaderFamily,
   priority: Priority | undefined,
 ): LimiterAdapter {
-  const headers = new RateLimitHeaders(node, family)
+  const headers = new RateLimitHeaders(node as LimiterNode & RuleBookSource, family)
   const toLimiterResult = (result: RuleAnswer | Rejection): LimiterResult => {
     if (result.type === 'rejected') {
       const status = result.code === 'rule_not_loaded' ? 503 : 400
@@ -142,22 +139,17 @@ function createNodeAdapter(
       return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
     },
     async reserve(check, context) {
-      const result = await node.reserve?.(toNodeCheck(check, priority, context), RESERVATION_MS_MAX)
-      if (result === undefined) throw missingMethod('node')
+      const result = await node.reserve(toNodeCheck(check, priority, context), RESERVATION_MS_MAX)
       if (result.type === 'rejected') return toLimiterResult(result)
       const { answer, id } = result
       const settle = async (used: UsedTokens) => {
-        const settled = await node.settle?.(id ?? '', used)
-        if (settled !== undefined && 'detail' in settled) throw new Error(settled.detail)
+        const settled = await node.settle(id ?? '', used)
+        if ('detail' in settled) throw new Error(settled.detail)
       }
       return { ...toLimiterResult(answer), settle: id === undefined ? undefined : settle }
     },
     async adjust(action, step) {
-      const result = await node.adjust?.(
-        action === 'refund' ? action : 'penalise',
-        toNodeStep(step),
-      )
-      if (result === undefined) throw new Error('The node has no method `adjust`.')
+      const result = await node.adjust(action === 'refund' ? action : 'penalise', toNodeStep(step))
       if (result.type === 'rejected') throw new Error(result.detail)
       return result
     },
@@ -169,7 +161,7 @@ function toNodeCheck(
   check: Check | StepsCheck,
   priority: Priority | undefined,
   { traceparent, signal }: RequestContext,
-): RuleCheck | JointCheck {
+): WithValues<RuleCheck | JointCheck> {
   const { maxWaitMs, usage } = check
   const wait = signal !== undefined
   if (isJoint(check)) {
@@ -194,7 +186,7 @@ function toNodeCheck(
   }
 }
 
-function toNodeStep({ rule, key, cost, descriptors, limits }: Step): CheckStep {
+function toNodeStep({ rule, key, cost, descriptors, limits }: Step): WithValues<CheckStep> {
   const values = new Map(Object.entries(descriptors ?? {}))
   return { rule, key, cost, descriptor: (name) => values.get(name), limits }
 }
@@ -234,8 +226,4 @@ function parseRateLimit(field = ''): List {
   } catch {
     return []
   }
-}
-
-function missingMethod(source: 'client' | 'node'): Error {
-  return new Error(`The option "count" needs a ${source} with \`reserve\`.`)
 }

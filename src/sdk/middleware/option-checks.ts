@@ -3,6 +3,7 @@ import { MAX_WAIT_MS } from '../../core/limiter/check.ts'
 import { STEPS_MAX } from '../../rules/evaluation/rule-answer.ts'
 import { parseNetwork } from '../../rules/matching/ip-network.ts'
 import { ORIGINS_OPTION } from '../guard/cors-headers.ts'
+import { hasRuleBook } from './limiter-adapter.ts'
 import type { Warnings } from './warnings.ts'
 
 /** An error in the code of the app. It can name rules, so clients must not see its message. */
@@ -57,7 +58,7 @@ const STEP_OPTIONS = {
 /** The options of both frameworks. */
 export const LIMIT_OPTIONS = {
   client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
-  node: { expected: 'a node from `createNode`', accepts: hasMethod('check') },
+  node: { expected: 'a node from `createNode`', accepts: hasRuleBook },
   ...STEP_OPTIONS,
   all: {
     expected: `a list of 1 to ${STEPS_MAX} steps, such as [{ rule: "per-user", key }, { rule: "per-team", key }]`,
@@ -138,7 +139,7 @@ function adviceFor(name: string, known: readonly string[]): string {
 
 interface SourceAndRules {
   readonly client?: unknown
-  readonly node?: RuleSource | undefined
+  readonly node?: unknown
   readonly rule?: string | undefined
   readonly all?: readonly { readonly rule: string }[] | undefined
   readonly compare?: number | undefined
@@ -162,8 +163,8 @@ export function checkSourceAndRules(
     )
   }
   checkSteps(owner, options, warnings)
-  if (client !== undefined) return
-  const names = node?.book?.definitions.map(({ name }) => name) ?? []
+  if (client !== undefined || !hasRuleBook(node)) return
+  const names = node.book.definitions.map(({ name }) => name)
   for (const { rule } of all) {
     if (rule === undefined || names.includes(rule)) continue
     const text = `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}`
@@ -185,10 +186,6 @@ function checkSteps(owner: string, { rule, all, compare }: SourceAndRules, warni
       throw new OptionError(`${place}: missing option "rule"`)
     }
   }
-}
-
-interface RuleSource {
-  readonly book: { readonly definitions: readonly { readonly name: string }[] }
 }
 
 const LIMIT = 'set `limits` of the rule in the rules file'

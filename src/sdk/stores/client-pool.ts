@@ -1,10 +1,10 @@
 import { assertOptions } from '../../base/options/assert-options.ts'
-import type { JointClient } from '../client/client.ts'
+import type { Client } from '../client/client.ts'
 import { defaultUrls, readCommonOptions, type WithDefaultUrl } from '../client/client-options.ts'
 import { CLIENT_OPTIONS, type ClientOptions, createClient } from '../client/create-client.ts'
 
 interface PoolEntry {
-  readonly client: JointClient
+  readonly client: Client
   openStores: number
 }
 
@@ -16,7 +16,7 @@ const pool = new Map<string, PoolEntry>()
  * applications create a store for each request and never close it.
  */
 export class PooledClient {
-  client: JointClient
+  client: Client
   readonly #options: WithDefaultUrl<ClientOptions>
   readonly #key: string
   readonly #entry: PoolEntry

@@ -1,6 +1,6 @@
 import { assertOptions } from '../../base/options/assert-options.ts'
 import type { Decided, NodeAnswer } from '../client/answer.ts'
-import type { Check, JointClient, Step, StepsCheck } from '../client/client.ts'
+import type { Check, Client, Step, StepsCheck } from '../client/client.ts'
 import type { WithDefaultUrl } from '../client/client-options.ts'
 import type { ClientOptions } from '../client/create-client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
@@ -19,7 +19,7 @@ export interface CounterNames {
 
 /** A client of the application, which also closes it. */
 export interface SharedClient {
-  readonly client: Pick<JointClient, 'check' | 'refund' | 'penalty'>
+  readonly client: Pick<Client, 'check' | 'refund' | 'penalty'>
 }
 
 const DEFAULT_RULE = 'limits'

@@ -3,6 +3,7 @@ import { run } from '../../../src/cli/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
+import { bookOf } from '../../support/in-process/book-of.ts'
 import { until } from '../../support/network/libp2p-transports.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
@@ -46,7 +47,7 @@ describe('weir doctor', () => {
     const { printed } = await doctor()
     expect(printed.filter((line) => line.startsWith('PASS')).length).toBeGreaterThan(8)
     expect(printed.join('\n')).toMatch(
-      new RegExp(`PASS +rules +all nodes enforce version ${second.book.version}`),
+      new RegExp(`PASS +rules +all nodes enforce version ${bookOf(second).version}`),
     )
   })
 
@@ -69,7 +70,7 @@ describe('weir doctor', () => {
     expect(exit).toBe('unwell')
     const results = JSON.parse(printed[0] ?? '') as { check: string; detail: string }[]
     expect(results.find(({ check }) => check === 'rules')?.detail).toBe(
-      `this node has rules ${first.book.version}, others differ: n2 ${second.book.version}`,
+      `this node has rules ${bookOf(first).version}, others differ: n2 ${bookOf(second).version}`,
     )
   })
 

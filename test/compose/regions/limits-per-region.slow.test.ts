@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
+import { bookOf } from '../../support/in-process/book-of.ts'
 import { closeNodes, post, type RegionalNode, startNodes, weir } from './regional-nodes.ts'
 
 const EACH = [{ rate: '3/d', per: 'region' }]
@@ -129,11 +130,11 @@ test('overrides are per region, or have the limits per region besides', async ()
 test('limits that are set for a rule keep its limits per region', async () => {
   const set = (rule: string, limits: string) =>
     weir('limits', 'set', '--admin', eu.admin, '--rule', rule, '--limits', limits)
-  const { version } = eu.node.book
+  const { version } = bookOf(eu.node)
   await set('set-each', '2/d')
   await set('set-both', '4/d')
-  expect(eu.node.book.version).not.toBe(version)
-  await expect.poll(() => us.node.book.version).toBe(eu.node.book.version)
+  expect(bookOf(eu.node).version).not.toBe(version)
+  await expect.poll(() => bookOf(us.node).version).toBe(bookOf(eu.node).version)
   expect(await admitted('set-each', 'a')).toEqual([2, 2])
   expect(await admitted('set-both', 'a')).toEqual([3, 1])
   const list = await weir('limits', 'list', '--all', '--admin', us.admin)

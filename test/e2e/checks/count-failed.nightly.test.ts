@@ -1,5 +1,6 @@
 import express from 'express'
 import { expect, test } from 'vitest'
+import type { ReserveCheck } from '../../../src/sdk/client/client.ts'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
 import type { Source } from '../../../src/sdk/middleware/limiter-adapter.ts'
@@ -52,7 +53,7 @@ function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
   return {
     client: {
       check: (check) => client.check(check),
-      async reserve(check) {
+      async reserve(check: ReserveCheck) {
         const waitedMs = performance.now() - (settlingSinceMs.get(check.key) ?? Infinity)
         if (waitedMs >= LATE_SETTLEMENT_MS) lateKeys.add(check.key)
         const answer = await client.reserve(check)

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { COMMAND_NOTES } from '../../../src/cli/command-notes.ts'
 import {
-  ADVISORY_CHECKS,
   DOCTOR_CHECKS,
   isHealthy,
   runDoctorChecks,
@@ -40,6 +39,8 @@ const HEALTHY: NodeStatus = {
   view: 7,
   settings: SETTINGS,
   members: [SELF, PEER],
+  isLarge: true,
+  managedLimits: { count: 0, complete: true },
 }
 
 const PROBLEMS: [

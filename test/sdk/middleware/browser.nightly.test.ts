@@ -1,6 +1,6 @@
 import express from 'express'
 import { expect, test } from 'vitest'
-import type { JointClient } from '../../../src/sdk/client/client.ts'
+import type { Client } from '../../../src/sdk/client/client.ts'
 import { createGuard } from '../../../src/sdk/fetch/rate-limit.ts'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
@@ -34,7 +34,7 @@ function callerOptions<Request>(apiKeyOf: (request: Request) => unknown) {
 const OF_NODE = callerOptions(({ headers }: Pick<express.Request, 'headers'>) => headers['x-key'])
 const OF_FETCH = callerOptions(({ headers }: Request) => headers.get('x-key'))
 
-const APPS: Record<string, (client: JointClient, rule: string) => Promise<string>> = {
+const APPS: Record<string, (client: Client, rule: string) => Promise<string>> = {
   Express(client, rule) {
     const app = express().use(rateLimit({ client, rule, ...OF_NODE }))
     return serveHttp(app.use((_, response) => void response.set(CORS).end()))

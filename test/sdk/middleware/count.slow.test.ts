@@ -59,15 +59,9 @@ async function embedded(): Promise<Source> {
     await delay(SETTLE_MS)
     return node.settle(...settlement)
   }
-  const { book } = node
-  return {
-    node: {
-      book,
-      check: (check) => node.check(check),
-      reserve: (...of) => node.reserve(...of),
-      settle,
-    },
-  }
+  const { book, check, reserve, adjust } = node
+  const slowNode = { book, check, reserve, settle, adjust }
+  return { node: slowNode }
 }
 
 async function sidecar(): Promise<Source> {

@@ -1,7 +1,6 @@
 import { EventEmitter, once } from 'node:events'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
-import type { RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
@@ -16,13 +15,14 @@ async function slowNode() {
   const { node } = buildServers()
   await node.check({ rule: 'per-user', key: 'at its limit', cost: 3 })
   const release = new EventEmitter()
-  const check = async (request: RuleCheck) => {
+  const check = async (request: Parameters<typeof node.check>[0]) => {
     await once(release, 'answer')
     const answer = await node.check(request)
     if (answer.type === 'rejected') throw new Error(answer.detail)
     return answer
   }
-  return { node: { book: node.book, check }, answer: () => release.emit('answer') }
+  const { book, reserve, settle, adjust } = node
+  return { node: { book, check, reserve, settle, adjust }, answer: () => release.emit('answer') }
 }
 
 /** Waits until all pending promise callbacks have run. */

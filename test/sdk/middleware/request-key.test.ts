@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { RateLimitGuard } from '../../../src/sdk/middleware/rate-limit-guard.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
 import { apps, statuses } from './apps.ts'
@@ -7,17 +7,10 @@ import { apps, statuses } from './apps.ts'
 /** The keys of requests with these addresses. */
 async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
   const { node } = buildServers()
-  const keys: string[] = []
-  const check: typeof node.check = (request) => {
-    keys.push(request.key)
-    return node.check(request)
-  }
-  const guard = new RateLimitGuard<object>(
-    { node: { check, book: node.book } },
-    { rule: 'per-user', ...(key && { key }) },
-  )
+  const check = vi.spyOn(node, 'check')
+  const guard = new RateLimitGuard<object>({ node }, { rule: 'per-user', ...(key && { key }) })
   for (const request of requests) await guard.decide(request)
-  return keys
+  return check.mock.calls.map(([request]) => 'key' in request && request.key)
 }
 
 describe('without the option `key`', () => {

@@ -4,12 +4,7 @@ import type { AddressInfo, Server } from 'node:net'
 import { onTestFinished } from 'vitest'
 import { closeServer } from '../../../src/protocols/http/draining.ts'
 import { listen } from '../../../src/protocols/server/listen-address.ts'
-import {
-  type Client,
-  type ClientOptions,
-  createClient,
-  type UsageClient,
-} from '../../../src/sdk/client/index.ts'
+import { type Client, type ClientOptions, createClient } from '../../../src/sdk/client/index.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import { buildServers } from './http-servers.ts'
 import { type Script, ScriptedServer } from './scripted-server.ts'
@@ -52,7 +47,7 @@ export async function serveHttp(listener: RequestListener): Promise<string> {
 export function openClient(
   url: ClientOptions['url'],
   options: Partial<ClientOptions> = {},
-): UsageClient {
+): Client {
   const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS, ...options })
   onTestFinished(() => client.close())
   return client

@@ -11,6 +11,8 @@ import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import type { RuleBook } from '../../../src/rules/book/rule-book.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
+import type { RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
+import type { RequestFacts } from '../../../src/rules/matching/request-facts.ts'
 import { Checks } from '../../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../../src/runtime/checks/reservation-ids.ts'
 import type { ClusterAdmin } from '../../../src/runtime/cluster/cluster-admin.ts'
@@ -110,11 +112,13 @@ export class MemoryNode {
   }
 
   // The methods of the library.
-  readonly check = ((check) => this.checks.check(check)) as RunningNode['check']
+  readonly check = ((check: RuleCheck) => this.checks.check(check)) as RunningNode['check']
   readonly checkRequest: RunningNode['checkRequest'] = (facts, cost) =>
-    this.checks.check({ facts, cost })
-  readonly adjust: RunningNode['adjust'] = (action, check) => this.checks.adjust(action, check)
-  readonly reserve: RunningNode['reserve'] = (check, forMs) => this.checks.reserve(check, forMs)
+    this.checks.check({ facts: facts as RequestFacts, cost })
+  readonly adjust: RunningNode['adjust'] = (action, check) =>
+    this.checks.adjust(action, check as RuleCheck)
+  readonly reserve: RunningNode['reserve'] = (check, forMs) =>
+    this.checks.reserve(check as RuleCheck, forMs)
   readonly settle: RunningNode['settle'] = (id, cost) => this.checks.settle(id, cost)
   readonly inspect: RunningNode['inspect'] = (...key) => this.status.inspect(...key)
 

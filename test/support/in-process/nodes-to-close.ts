@@ -1,5 +1,5 @@
 import { afterAll, afterEach } from 'vitest'
-import { createNode, type NodeOptions, type UsageNode, type WeirNode } from '../../../src/index.ts'
+import { createNode, type NodeOptions, type WeirNode } from '../../../src/index.ts'
 import { PatientClock } from '../patient-clock.ts'
 
 /**
@@ -20,7 +20,7 @@ export function nodesToClose() {
     return node
   }
   /** Without another `clock`, all nodes have the same `PatientClock`. */
-  async function create(options: NodeOptions): Promise<UsageNode> {
+  async function create(options: NodeOptions): Promise<WeirNode> {
     return push(await createNode({ clock, ...options }))
   }
   return { push, create }

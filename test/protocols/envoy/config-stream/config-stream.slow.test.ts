@@ -13,6 +13,7 @@ import {
   encodeConfig,
 } from '../../../support/envoy/config-server.ts'
 import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
+import { bookOf } from '../../../support/in-process/book-of.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { Authority } from '../../../support/network/certificates.ts'
 
@@ -93,10 +94,10 @@ test('the order of the limits, which changes at each time, does not matter', asy
   server.serve(limitOf(5), limitOf(6, 'bank'))
   const { node } = await startNode({ rlsConfig: url })
   await server.request(isAcceptance)
-  const { version } = node.book
+  const { version } = bookOf(node)
   server.serve(limitOf(6, 'bank'), limitOf(5))
   await server.request(({ version_info }) => version_info === '2')
-  expect(node.book.version).toBe(version)
+  expect(bookOf(node).version).toBe(version)
 })
 
 test('limits are read as those of a file', () => {

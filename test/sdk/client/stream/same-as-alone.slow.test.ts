@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { closeServer, sendDrainingError } from '../../../../src/protocols/http/draining.ts'
 import { HEADER_FAMILIES, type HeaderFamily } from '../../../../src/rules/definition.ts'
 import { PRIORITIES } from '../../../../src/rules/priority.ts'
-import type { Check, JointClient } from '../../../../src/sdk/client/index.ts'
+import type { Check, Client } from '../../../../src/sdk/client/index.ts'
 import { openStreams, Relay, turnsUntil } from '../../../support/http/check-streams.ts'
 import { openClient, startServers } from '../../../support/http/test-servers.ts'
 import { mainCases } from '../../../support/main-cases.ts'
@@ -129,7 +129,7 @@ const FAULTS: Record<string, Fault> = {
 
 async function resultsOf(
   calls: readonly Call[],
-  clientOf: (index: number) => JointClient,
+  clientOf: (index: number) => Client,
   [first, second]: readonly [TestNode, TestNode?],
   fault: Fault,
   isStream: boolean,
@@ -244,7 +244,7 @@ function pairOf([first, second]: readonly [TestNode, ...TestNode[]]): [TestNode,
 }
 
 /** A closing node ends a stream without waiting checks at once, so it would send no 503 on it. */
-async function keepStreamBusy(client: JointClient, nodes: readonly TestNode[]): Promise<void> {
+async function keepStreamBusy(client: Client, nodes: readonly TestNode[]): Promise<void> {
   const [first, second] = nodes as [TestNode, TestNode?]
   first.node.remote.add('busy')
   void client.check({ rule: 'per-user', key: 'busy' })
