@@ -3,7 +3,8 @@ import { assertOptions, type OptionSpec } from '../../base/options/assert-option
 import type { ClientAnswer, FallbackAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
-import { ORIGINS_OPTION, type Origins } from '../guard/cors-headers.ts'
+import type { Origins } from '../guard/cors-headers.ts'
+import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 
 export type Awaitable<Value> = Value | Promise<Value>
 type OfRequest<Value> = (request: Request) => Awaitable<Value | null | undefined>
@@ -85,27 +86,11 @@ const OPTIONS: OptionSpec<RateLimitOptions> = {
   onUnavailable: undefined,
 }
 
-/** @throws Error for an option that would silently have another effect. */
+/** @throws Error for an unknown or missing option, or an invalid value. */
 export function assertLimitOptions(options: RateLimitOptions): void {
   assertOptions('rateLimit', options, OPTIONS)
-  const { onMissingKey = 'deny', count = 'all' } = options
-  if (onMissingKey !== 'deny' && onMissingKey !== 'skip') {
-    throw new Error('rateLimit: "onMissingKey" must be "deny" or "skip"')
+  for (const [name, check] of Object.entries(GUARD_OPTIONS)) {
+    const value = options[name as keyof typeof GUARD_OPTIONS]
+    if (value !== undefined) assertValue('rateLimit', name, value, check)
   }
-  if (!['open', 'closed'].includes(options.onFailure ?? 'open')) {
-    throw new Error('rateLimit: "onFailure" must be "open" or "closed"')
-  }
-  if (!ORIGINS_OPTION.accepts(options.origins ?? [])) {
-    throw new Error(`rateLimit: "origins" must be ${ORIGINS_OPTION.expected}`)
-  }
-  assertCount(count)
-  for (const name of ['key', 'descriptors', 'skip', 'onDenied', 'onUnavailable'] as const) {
-    if (options[name] === undefined || typeof options[name] === 'function') continue
-    throw new Error(`rateLimit: "${name}" must be a function of the request`)
-  }
-}
-
-export function assertCount(count: Count): void {
-  if (typeof count === 'function' || ['all', 'failed', 'successful'].includes(count)) return
-  throw new Error('rateLimit: "count" must be "all", "failed", "successful" or a function')
 }

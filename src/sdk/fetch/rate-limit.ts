@@ -22,6 +22,7 @@ import {
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
+import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 import {
   isBrowserPreflight,
   keylessStep,
@@ -35,7 +36,6 @@ import { usedTokens } from '../guard/used-tokens.ts'
 import { WarningLog } from '../guard/warnings.ts'
 import {
   type Awaitable,
-  assertCount,
   assertLimitOptions,
   type Count,
   type RateLimitOptions,
@@ -116,7 +116,7 @@ class FetchGuard {
   async #respond(request: Request, next: Handler, context: RequestContext): Promise<Response> {
     if (isOwnRequest(fieldsOf(request))) return this.#deny(request, ownRequestDenial())
     const count = context.count ?? this.#options.count ?? 'all'
-    assertCount(count)
+    assertValue('rateLimit', 'count', count, GUARD_OPTIONS.count)
     const header = (name: string) => request.headers.get(name) ?? undefined
     const isCors = isBrowserPreflight({ method: request.method, header })
     const handler: Handler = (answer) => {

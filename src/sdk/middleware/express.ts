@@ -8,6 +8,7 @@ import {
   originSet,
 } from '../guard/cors-headers.ts'
 import type { Denial } from '../guard/denial.ts'
+import { OptionError } from '../guard/option-values.ts'
 import { runHandler } from '../guard/reports.ts'
 import { mergedFields } from '../guard/several-limits.ts'
 import { callBeforeBody, hasUnreadBody } from './early-body.ts'
@@ -21,7 +22,7 @@ import {
   whenKnown,
 } from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
-import { checkSourceAndRules, LIMIT_OPTIONS, OptionError, validOptions } from './option-checks.ts'
+import { checkSourceAndRules, LIMIT_OPTIONS, validOptions } from './option-checks.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { publicError } from './public-error.ts'
 import { type GuardResult, RateLimitGuard, runDecision } from './rate-limit-guard.ts'
@@ -67,7 +68,7 @@ export function rateLimit<
   options: RateLimitOptions<Request, Response>,
 ): RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse> {
   const warnings = new Warnings()
-  const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS, warnings)
+  const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS)
   checkSourceAndRules('rateLimit', valid, warnings)
   const { count = 'all', onDenied, compare: deniedStatus } = valid
   const limits: GuardOptions<Request> = valid

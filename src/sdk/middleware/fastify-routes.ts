@@ -1,8 +1,9 @@
 import type { FastifyContextConfig, FastifyRequest } from 'fastify'
 import { originSet } from '../guard/cors-headers.ts'
+import { OptionError } from '../guard/option-values.ts'
 import { Preflights } from '../guard/preflights.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
-import { checkSourceAndRules, FASTIFY_OPTIONS, OptionError, validOptions } from './option-checks.ts'
+import { checkSourceAndRules, FASTIFY_OPTIONS, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -35,7 +36,7 @@ export class RouteGuards {
   constructor(options: RateLimitOptions, warnings: Warnings) {
     this.#warnings = warnings
     this.preflights = new Preflights(warnings)
-    this.#options = validOptions(PLUGIN, options, FASTIFY_OPTIONS, warnings)
+    this.#options = validOptions(PLUGIN, options, FASTIFY_OPTIONS)
     this.#defaultGuard = this.#createGuard(PLUGIN, this.#options)
   }
 
@@ -57,7 +58,7 @@ export class RouteGuards {
       const { rule, all, ...shared } = this.#options
       const hasOwnRules = (routeOptions.rule ?? routeOptions.all) !== undefined
       const merged = { ...(hasOwnRules ? shared : this.#options), ...routeOptions }
-      const options = validOptions(owner, merged, FASTIFY_OPTIONS, this.#warnings)
+      const options = validOptions(owner, merged, FASTIFY_OPTIONS)
       const guard = this.#createGuard(owner, options)
       if (guard === undefined) this.#warnings.once(`${owner}: not limited without "rule"`)
       this.#guardsByRoute.set(routeOptions, guard)

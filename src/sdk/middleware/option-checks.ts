@@ -1,65 +1,24 @@
 import { suggestion } from '../../base/documents/suggestion.ts'
-import { MAX_WAIT_MS } from '../../core/limiter/check.ts'
 import { STEPS_MAX } from '../../rules/evaluation/rule-answer.ts'
 import { parseNetwork } from '../../rules/matching/ip-network.ts'
-import { ORIGINS_OPTION } from '../guard/cors-headers.ts'
+import {
+  assertValue,
+  GUARD_OPTIONS,
+  type OptionCheck,
+  OptionError,
+  oneOf,
+  STEP_OPTIONS,
+  wholeNumber,
+} from '../guard/option-values.ts'
 import { hasRuleBook } from './limiter-adapter.ts'
 import type { Warnings } from './warnings.ts'
 
-/** An error in the code of the app. It can name rules, so clients must not see its message. */
-export class OptionError extends Error {}
-
-/** The valid values of an option. */
-interface OptionCheck {
-  readonly expected: string
-  accepts(value: unknown): boolean
-  /** Release 0.1.0 ignored invalid values, so they only cause a warning. */
-  readonly isIgnored?: true
-}
-
-const isFunction = (value: unknown) => typeof value === 'function'
-const FUNCTION: OptionCheck = { expected: 'a function', accepts: isFunction }
-
-function oneOf(...values: readonly string[]): OptionCheck {
-  const expected = values.map((value) => `"${value}"`).join(' or ')
-  return { expected, accepts: (value) => values.includes(value as string), isIgnored: true }
-}
-
 const WAITING_MAX = 1_000_000
-
-function wholeNumber(max: number): OptionCheck {
-  const accepts = (value: unknown) =>
-    Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max
-  return { expected: `a whole number from 0 to ${max}`, accepts }
-}
-
-function hasMethod(name: string) {
-  return (value: unknown) => isFunction((value as Record<string, unknown> | null)?.[name])
-}
-
-/** The options that each step of `all` can have, too. */
-const STEP_OPTIONS = {
-  rule: {
-    expected: 'the name of a rule',
-    accepts: (value) => typeof value === 'string' && value !== '',
-  },
-  key: FUNCTION,
-  cost: {
-    expected: 'a whole number or a function',
-    accepts: (value) => isFunction(value) || (Number.isInteger(value) && Number(value) >= 0),
-  },
-  descriptors: FUNCTION,
-  limits: {
-    expected: 'a list such as [{ rate: "5000/m" }], "unlimited" or a function',
-    accepts: (value) => isFunction(value) || Array.isArray(value) || value === 'unlimited',
-  },
-} as const satisfies Record<string, OptionCheck>
 
 /** The options of both frameworks. */
 export const LIMIT_OPTIONS = {
-  client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
+  ...GUARD_OPTIONS,
   node: { expected: 'a node from `createNode`', accepts: hasRuleBook },
-  ...STEP_OPTIONS,
   all: {
     expected: `a list of 1 to ${STEPS_MAX} steps, such as [{ rule: "per-user", key }, { rule: "per-team", key }]`,
     accepts: (value) =>
@@ -68,31 +27,17 @@ export const LIMIT_OPTIONS = {
       value.length <= STEPS_MAX &&
       value.every((step) => typeof step === 'object' && step !== null),
   },
-  priority: oneOf('low', 'normal', 'high'),
-  maxWaitMs: wholeNumber(MAX_WAIT_MS),
   maxWaiting: wholeNumber(WAITING_MAX),
-  usage: { expected: 'true or false', accepts: (value) => typeof value === 'boolean' },
-  skip: FUNCTION,
   allowList: {
     expected: 'a list of addresses and networks, such as "10.0.0.0/8" (for other conditions: skip)',
     accepts: (value) =>
       Array.isArray(value) &&
       value.every((entry) => typeof entry === 'string' && parseNetwork(entry) !== undefined),
-    isIgnored: true,
-  },
-  count: {
-    expected: '"all", "failed", "successful" or a function',
-    accepts: (value) => isFunction(value) || /^(all|failed|successful)$/.test(`${value}`),
   },
   compare: {
     expected: 'the status with which the other limiter denies requests, such as 429',
     accepts: (value) => Number.isInteger(value) && Number(value) >= 400 && Number(value) < 600,
   },
-  onMissingKey: oneOf('deny', 'skip'),
-  onFailure: oneOf('open', 'closed'),
-  origins: ORIGINS_OPTION,
-  onUnavailable: FUNCTION,
-  onDenied: FUNCTION,
   headers: oneOf('draft-11', 'draft-12', 'legacy', 'both', 'none'),
 } as const satisfies Record<string, OptionCheck>
 
@@ -102,34 +47,26 @@ const REGISTER_OPTIONS = ['prefix', 'logLevel', 'logSerializers']
 export const FASTIFY_OPTIONS = { ...LIMIT_OPTIONS, hook: oneOf('onRequest', 'preHandler') }
 
 /**
- * Finds errors in options, for callers without a type checker. Returns the valid ones. Options and
- * values that release 0.1.0 ignored cause only a warning.
+ * Finds errors in options, for callers without a type checker. Returns those that have a value.
  *
- * @throws OptionError for another invalid value. `owner` names what the options belong to.
+ * @throws OptionError for an unknown option or an invalid value. `owner` names what the options belong to.
  */
 export function validOptions<Options extends object>(
   owner: string,
   options: Options,
   known: Readonly<Record<string, OptionCheck>>,
-  warnings: Warnings,
 ): Options {
-  const valid: [string, unknown][] = []
+  const given = Object.entries(options).filter(
+    ([name, value]) => value !== undefined && value !== null && !REGISTER_OPTIONS.includes(name),
+  )
   const unknown: string[] = []
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || value === null || REGISTER_OPTIONS.includes(name)) continue
+  for (const [name, value] of given) {
     const check = Object.hasOwn(known, name) ? known[name] : undefined
     if (check === undefined) unknown.push(`"${name}" ${adviceFor(name, Object.keys(known))}`)
-    else if (check.accepts(value)) valid.push([name, value])
-    else {
-      const text = `${owner}: the option "${name}" must be ${check.expected}`
-      if (check.isIgnored !== true) throw new OptionError(text)
-      warnings.once(`${text}. The present value has no effect.`)
-    }
+    else assertValue(owner, name, value, check)
   }
-  if (unknown.length > 0) {
-    warnings.once(`${owner}: unknown options have no effect: ${unknown.join(', ')}`)
-  }
-  return Object.fromEntries(valid) as Options
+  if (unknown.length > 0) throw new OptionError(`${owner}: unknown option ${unknown.join(', ')}`)
+  return Object.fromEntries(given) as Options
 }
 
 function adviceFor(name: string, known: readonly string[]): string {
@@ -162,7 +99,7 @@ export function checkSourceAndRules(
       `${owner}: missing option "client" or "node": set a client from \`createClient\`, or a node from \`createNode\``,
     )
   }
-  checkSteps(owner, options, warnings)
+  checkSteps(owner, options)
   if (client !== undefined || !hasRuleBook(node)) return
   const names = node.book.definitions.map(({ name }) => name)
   for (const { rule } of all) {
@@ -172,7 +109,7 @@ export function checkSourceAndRules(
   }
 }
 
-function checkSteps(owner: string, { rule, all, compare }: SourceAndRules, warnings: Warnings) {
+function checkSteps(owner: string, { rule, all, compare }: SourceAndRules): void {
   if (all === undefined) return
   if (rule !== undefined) {
     throw new OptionError(`${owner}: "rule" and "all" are both set: move the rule into "all"`)
@@ -182,7 +119,7 @@ function checkSteps(owner: string, { rule, all, compare }: SourceAndRules, warni
   }
   for (const [index, step] of all.entries()) {
     const place = `${owner}: all[${index}]`
-    if (validOptions(place, step, STEP_OPTIONS, warnings).rule === undefined) {
+    if (validOptions(place, step, STEP_OPTIONS).rule === undefined) {
       throw new OptionError(`${place}: missing option "rule"`)
     }
   }

@@ -1,6 +1,6 @@
 import { WeirRequestError } from '../client/request-error.ts'
+import { OptionError } from '../guard/option-values.ts'
 import { reportRejection } from '../guard/reports.ts'
-import { OptionError } from './option-checks.ts'
 import type { Warnings } from './warnings.ts'
 
 const MESSAGE = 'the rate limit of this request is not configured correctly'

@@ -33,7 +33,7 @@ test.each([
     ],
   ],
   ['rate-limiter-flexible', 'rate-limiter-flexible/types.d.ts', [/interface IRateLimiterOptions/]],
-])('every option of %s has an equivalent, or a warning names one', (_, path, heads) => {
+])('every option of %s has an equivalent, or an error names one', (_, path, heads) => {
   for (const option of members(path, heads)) {
     expect({ ...OTHER_LIBRARIES, ...FASTIFY_OPTIONS }).toHaveProperty(option)
   }
