@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { HybridLogicalClock } from '../../crdt/hybrid-logical-clock.ts'
-import { type LwwMap, LwwMapLattice } from '../../crdt/lww-map.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { brokenLaws, latticeLaws } from '../support/core/lattice-laws.ts'
+import { type LwwMap, LwwMapLattice } from '../support/core/lww-map.ts'
 import {
   entries,
   SlicedLattice,

@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { EntryTable } from '../../../cluster/entries/entry-table.ts'
-import { LwwMapLattice, type Write } from '../../../crdt/lww-map.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { entryId, entryWrite } from '../../support/core/entries.ts'
+import { LwwMapLattice, type Write } from '../../support/core/lww-map.ts'
 import { propertyRuns } from '../../support/property-runs.ts'
 
 const lattice = new LwwMapLattice<string>((a, b) => (a < b ? -1 : a > b ? 1 : 0))

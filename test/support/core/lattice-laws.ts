@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, it } from 'vitest'
-import type { Lattice } from '../../../crdt/lattice.ts'
 import { propertyRuns } from '../property-runs.ts'
+import type { Lattice } from './lattice.ts'
 
-/** The laws of `crdt/lattice.ts`, and that a merge is above both of its arguments. */
+/** The laws of `Lattice`, and that a merge is above both of its arguments. */
 export type LatticeLaw = 'commutative' | 'associative' | 'idempotent' | 'bottom' | 'inflation'
 
 /** Whether a law holds for three states. */

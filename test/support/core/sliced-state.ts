@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import type { Lattice } from '../../../crdt/lattice.ts'
 import { SlicedCounters, type Slicing } from '../../../crdt/sliced-counter.ts'
+import type { Lattice } from './lattice.ts'
 
 /**
  * One key's counts as a lattice: the production slab with one ring for each of a few actors.
