@@ -1,4 +1,4 @@
-import { compareStamps, type Stamp } from '../../crdt/lww-map.ts'
+import { compareStamps, type Stamp } from '../../crdt/stamp.ts'
 import type { EntryWrite } from './entry.ts'
 import { ENTRY_HISTORY_LENGTH_MAX, ENTRY_HISTORY_MAX } from './resource-limits.ts'
 

@@ -3,8 +3,8 @@ import {
   HybridLogicalClock,
   type HybridTimestamp,
 } from '../../crdt/hybrid-logical-clock.ts'
-import type { Stamp } from '../../crdt/lww-map.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { Stamp } from '../../crdt/stamp.ts'
 import { ANTI_ENTROPY_INTERVAL_MS } from '../anti-entropy/resource-limits.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Outbox } from '../outbox.ts'

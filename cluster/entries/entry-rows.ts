@@ -1,5 +1,5 @@
-import type { Stamp } from '../../crdt/lww-map.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { Stamp } from '../../crdt/stamp.ts'
 import type { EntryWrite } from './entry.ts'
 import { bitsOfId, idOfBits } from './entry-id.ts'
 import { TextStore } from './text-store.ts'

@@ -1,4 +1,4 @@
-import { compareStamps } from '../../crdt/lww-map.ts'
+import { compareStamps } from '../../crdt/stamp.ts'
 import type { EntryWrite } from './entry.ts'
 import { digestOfWrite, type EntryDigest } from './entry-digest.ts'
 import { bitsOfId, ID_RADIX } from './entry-id.ts'

@@ -1,4 +1,4 @@
-import { compareStamps } from '../../crdt/lww-map.ts'
+import { compareStamps } from '../../crdt/stamp.ts'
 import type { EntryWrite } from './entry.ts'
 import { type HistoryItem, historyOf, isConflict, ReplacedWrites } from './entry-history.ts'
 import { EntryTable } from './entry-table.ts'

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../crdt/lww-map.ts'
+import type { Stamp } from '../../crdt/stamp.ts'
 
 /**
  * One change of an entry that operators set at run time, such as a limit. The cluster replicates

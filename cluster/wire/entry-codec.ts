@@ -1,6 +1,6 @@
 import { type HybridTimestamp, LOGICAL_MAX } from '../../crdt/hybrid-logical-clock.ts'
-import type { Stamp } from '../../crdt/lww-map.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import type { Stamp } from '../../crdt/stamp.ts'
 import { type EntryWrite, hasSameOrigin } from '../entries/entry.ts'
 import { ENTRY_ID_LENGTH, ID_RADIX, isEntryId, isIdPrefix } from '../entries/entry-id.ts'
 import type { EntryMessage } from '../entries/entry-message.ts'

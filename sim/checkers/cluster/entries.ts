@@ -1,6 +1,6 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import { compareStamps } from '../../../crdt/lww-map.ts'
+import { compareStamps } from '../../../crdt/stamp.ts'
 import { afterRecovery } from '../model/check-times.ts'
 import type { Oracle, OracleContext } from '../oracle.ts'
 

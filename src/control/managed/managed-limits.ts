@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
-import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
+import { compareStamps, type Stamp } from '../../../crdt/stamp.ts'
 import { Pacer } from '../../base/pacer.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import { acceptsGrants } from '../../rules/book/rule-counters.ts'

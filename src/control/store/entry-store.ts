@@ -1,6 +1,6 @@
 import type { ChangeDescription, EntryChange, EntryWrite } from '../../../cluster/entries/entry.ts'
 import type { HistoryItem } from '../../../cluster/entries/entry-history.ts'
-import type { Stamp } from '../../../crdt/lww-map.ts'
+import type { Stamp } from '../../../crdt/stamp.ts'
 
 export type { ChangeDescription, EntryChange, EntryWrite, HistoryItem }
 

@@ -9,8 +9,8 @@ import {
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import { isGone, type MemberRecord } from '../../../cluster/message.ts'
 import type { Replica } from '../../../cluster/replica.ts'
-import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { compareStamps, type Stamp } from '../../../crdt/stamp.ts'
 import type { EntryLog } from './entry-log.ts'
 import {
   type Acknowledgement,

@@ -1,5 +1,5 @@
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
-import type { Stamp } from '../../../crdt/lww-map.ts'
+import type { Stamp } from '../../../crdt/stamp.ts'
 
 /** After this time, a write counts as confirmed even if its confirmation failed. */
 const CONFIRMED_AFTER_MS = 10_000

@@ -1,4 +1,4 @@
-import { compareStamps, type Stamp } from '../../../crdt/lww-map.ts'
+import { compareStamps, type Stamp } from '../../../crdt/stamp.ts'
 import type { Lattice } from './lattice.ts'
 
 /**

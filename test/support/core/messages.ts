@@ -53,8 +53,8 @@ import {
 } from '../../../crdt/counts.ts'
 import { LOGICAL_MAX } from '../../../crdt/hybrid-logical-clock.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
-import type { Stamp } from '../../../crdt/lww-map.ts'
 import type { Actor, NodeId } from '../../../crdt/node-id.ts'
+import type { Stamp } from '../../../crdt/stamp.ts'
 import { anyCodePoint } from '../any-code-point.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../../../crdt/lww-map.ts'
+import type { Stamp } from '../../../../crdt/stamp.ts'
 import type { LimitEditor } from '../limit-editor.ts'
 import { parseEntry, type Target, targetOf } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'

@@ -1,5 +1,5 @@
 import type { EntryWrite } from '../../../../cluster/entries/entry.ts'
-import type { Stamp } from '../../../../crdt/lww-map.ts'
+import type { Stamp } from '../../../../crdt/stamp.ts'
 import { isTiered } from '../../../rules/definition.ts'
 import { writtenLimits } from '../../../rules/render-limit.ts'
 import { findCharacterWarnings } from '../../../rules/validation/character-warnings.ts'

@@ -1,8 +1,8 @@
 import type { EntryChange, EntryWrite } from '../../../../cluster/entries/entry.ts'
 import { bitsOfId } from '../../../../cluster/entries/entry-id.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
-import type { Stamp } from '../../../../crdt/lww-map.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { Stamp } from '../../../../crdt/stamp.ts'
 import { type RolloutCounts, sumCounts } from './group-counts.ts'
 import {
   parseReport,
