@@ -239,10 +239,10 @@ rules:
     )
     expect(await weir('rules', 'check', path)).toBe('ok')
     expect(terminal.printed).toEqual([
-      '**RULE   LIMIT           MODE      ON PARTITION**',
-      'a      50/s burst 50   enforce   share',
-      'b      50/s burst 50   enforce   majority',
-      'c      50/s burst 50   enforce   does not apply',
+      '**RULE   LIMIT                      MODE      ON PARTITION**',
+      'a      50/s burst 50              enforce   share',
+      'b      50/s burst 50              enforce   majority',
+      'c      50/s burst 50 per region   enforce   does not apply',
     ])
   })
 

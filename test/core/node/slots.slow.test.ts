@@ -300,7 +300,7 @@ test('a question with higher limits does not end the queue', () => {
   expect(queue.reserve(1)).toBe(51_000)
 })
 
-test('stored slots of release 0.3.0, of which only the time is known, last until a reset', () => {
+test('stored slots, of which only the time is known, last until a reset', () => {
   const { cluster, owner } = clusterWith(perSecond(1))
   const { limiter } = cluster.node(owner)
   const { hi, lo } = (limiter.rule('demo') as RuleState).hash('ann')
