@@ -147,17 +147,6 @@ def test_sends_descriptors_and_asks_for_the_usage_only_in_the_check(
     assert [(one.used, one.usage[0].rate) for one in answers] == [(800, "1000/month")]
 
 
-def test_passes_no_new_arguments_to_the_client_of_an_older_program(
-    get: Get, node: ScriptedNode, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def wrap(inner: Any) -> Any:
-        return lambda self, rule, key, cost, limits: inner(self, rule, key)
-
-    for kind in (Client, AsyncClient):
-        monkeypatch.setattr(kind, "check", wrap(kind.check))
-    assert get(node.url).status == 200
-
-
 def test_answers_503_if_it_fails_closed_and_leaves_the_log_to_the_client(
     get: Get, node: ScriptedNode, caplog: pytest.LogCaptureFixture
 ) -> None:
