@@ -93,7 +93,7 @@ export class TrafficHistory {
         bounded: recent.bounded[index] ?? 0,
         atOnce: recent.atOnce[index] ?? 0,
         overshootBound: overshootBound[index] ?? 0,
-        overshootRule: recent.overshootRule?.[index] ?? '',
+        overshootRule: recent.overshootRule[index] ?? '',
       })
     }
   }

@@ -3,14 +3,7 @@ import type { Placement } from '../../../cluster/ring/placement.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../../runtime/cluster/cluster-queries.ts'
 import type { JoinProblem } from '../../runtime/cluster/join-problems.ts'
-import {
-  isCount,
-  isText,
-  listOf,
-  optional,
-  orNull,
-  withFields,
-} from '../../runtime/cluster/node-reports.ts'
+import { isCount, isText, listOf, orNull, withFields } from '../../runtime/cluster/node-reports.ts'
 import type { MemberStatus } from '../../runtime/node-api.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
@@ -58,7 +51,7 @@ const hasColumns = withFields<AnswersPerSecond>({
   degraded: listOf(isCount),
   partitioned: listOf(isCount),
   overshootBound: listOf(isCount),
-  overshootRule: optional(listOf(isText)),
+  overshootRule: listOf(isText),
   bounded: listOf(isCount),
   atOnce: listOf(isCount),
 })
@@ -68,9 +61,7 @@ function isAnswersPerSecond(value: unknown): boolean {
   if (!hasColumns(value) || value.answers.length >= RECENT_SECONDS_MAX) return false
   const { answers, refused, degraded, partitioned, overshootBound, bounded, atOnce } = value
   const others = [refused, degraded, partitioned, overshootBound, bounded, atOnce]
-  return [...others, value.overshootRule ?? answers].every(
-    (column) => column.length === answers.length,
-  )
+  return [...others, value.overshootRule].every((column) => column.length === answers.length)
 }
 
 /** The question is the number of recent seconds that a report contains. */
@@ -157,7 +148,7 @@ function shownReport({ lagMs, partition, admin, recent }: OverviewReport): Overv
       degraded,
       partitioned,
       overshootBound,
-      ...(overshootRule && { overshootRule }),
+      overshootRule,
       bounded,
       atOnce,
     },

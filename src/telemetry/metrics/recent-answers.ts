@@ -16,8 +16,8 @@ export interface AnswersPerSecond {
   readonly partitioned: readonly number[]
   /** The largest bound of the overshoot, in tokens. */
   readonly overshootBound: readonly number[]
-  /** The rule of that bound, or empty. Nodes of release 0.7.0 do not send it. */
-  readonly overshootRule?: readonly string[]
+  /** The rule of that bound, or empty. */
+  readonly overshootRule: readonly string[]
   /** Answers within the `overshoot` of their rule. */
   readonly bounded: readonly number[]
   /** Bounded answers that have waited for no other node. */

@@ -8,7 +8,7 @@ export interface DescribedEvent {
   /** What has happened, as a word for programs. */
   readonly type: string
   readonly text: string
-  /** Of a failure: the node that has seen it first. Nodes of release 0.7.0 do not pass it on. */
+  /** Of a failure: the node that has seen it first. */
   readonly seenBy?: string
 }
 

@@ -32,11 +32,6 @@ test('a report is read, and properties of later releases are left out', async ()
   expect(await shown({ ...REPORT, news: 1 })).toEqual(REPORT)
 })
 
-test('a report without the rules of its bounds is read', async () => {
-  const { overshootRule, ...recent } = REPORT.recent
-  expect(await shown({ ...REPORT, recent })).toEqual({ ...REPORT, recent })
-})
-
 test.each([
   ['nothing', null],
   ['no counts', { ...REPORT, recent: undefined }],

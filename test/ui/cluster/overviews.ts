@@ -31,5 +31,6 @@ export function overview(members: readonly OverviewMember[], ring: readonly numb
 export function recent(lastSecond: number, answers: readonly number[]): AnswersPerSecond {
   const none = answers.map(() => 0)
   const others = { refused: none, degraded: none, partitioned: none, overshootBound: none }
-  return { lastSecond, answers, ...others, bounded: none, atOnce: none }
+  const overshootRule = answers.map(() => '')
+  return { lastSecond, answers, ...others, overshootRule, bounded: none, atOnce: none }
 }

@@ -122,10 +122,7 @@ function render(event: ImportEvent): string {
   return `${JSON.stringify('line' in event ? renderLine(event) : event)}\n`
 }
 
-/**
- * Clients written for release 0.1.0 expect `errors` in every event about a line, so warnings have
- * an empty list.
- */
+/** Every event about a line has `errors`, as the manual shows, so warnings have an empty list. */
 function renderLine(event: InvalidLine | WarnedLine): object {
   if ('warnings' in event) return { line: event.line, errors: [], warnings: event.warnings }
   return { line: event.line, errors: event.errors.map(toFieldError) }
