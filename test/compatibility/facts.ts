@@ -25,17 +25,44 @@ export function changesOf(
   const now = read(current, released)
   const sizes = new Map(now.map(({ text, size = 0 }) => [text, size]))
   const present = new Set(now.flatMap(({ parts }) => parts.map(({ id }) => id)))
+  const spellingsOf = createSpeller(now)
   const changes = new Map<string, Change & { readonly facts: string[] }>()
   for (const { text, parts, type, size = 0 } of read(released, released)) {
-    const sizeNow = sizes.get(text)
+    const [sizeNow] = spellingsOf(text).flatMap((one) => sizes.get(one) ?? [])
     if (sizeNow === undefined ? isRemovedLimit(text) : sizeNow >= size) continue
-    const gone = [...parts, ...(type ? [type] : [])].find(({ id }) => !present.has(id))
+    const gone = [...parts, ...(type ? [type] : [])].find(({ id }) =>
+      spellingsOf(id).every((one) => !present.has(one)),
+    )
     const { name } = gone ?? (parts.at(-1) as Part)
     const change = changes.get(name) ?? { name, isRemoved: gone !== undefined, facts: [] }
     change.facts.push(text)
     changes.set(name, change)
   }
   return [...changes.values()]
+}
+
+/**
+ * A part may now have an exported type, whose facts stand under its own name. If `open()` returns a `Client`,
+ * the result says that `open().check` can also be spelled `Client.check`.
+ */
+function createSpeller(facts: readonly Fact[]): (text: string) => string[] {
+  const typesAt = new Map<string, string[]>()
+  for (const { text, type } of facts) {
+    if (type === undefined) continue
+    const place = text.slice(0, text.indexOf(':'))
+    typesAt.set(place, [...(typesAt.get(place) ?? []), type.id])
+  }
+  return (text) => {
+    // The loop also visits what it adds.
+    const spellings = new Set([text])
+    for (const one of spellings) {
+      for (const { index } of one.matchAll(/[.([<:]/g)) {
+        for (const type of typesAt.get(one.slice(0, index)) ?? [])
+          spellings.add(type + one.slice(index))
+      }
+    }
+    return [...spellings]
+  }
 }
 
 /** What a user sends no longer has this maximum or minimum. */

@@ -89,10 +89,13 @@ function namesIn(scope: Name | undefined): ReadonlyMap<string, Name> {
  * belong to `weir/fastify`, or are used in the places below.
  */
 function declarationsOf(lines: readonly string[]): string {
+  const isTwice = (name: string) => lines.filter((line) => line.split(' ')[1] === name).length > 1
   const text = lines
     .slice(lines.indexOf('') + 1)
     .join('\n')
-    .replace(/(?<=problem: )Problem|(?<=\) => |Promise<)KeyLimits/g, 'Second.$&')
+    .replace(/(?<=problem: )Problem|(?<=\) => |Promise<)KeyLimits/g, (name) =>
+      isTwice(name) ? `Second.${name}` : name,
+    )
   const first = new Map<string, string>()
   const second: string[] = []
   for (const declaration of text.split(/\n(?=[a-z])/)) {

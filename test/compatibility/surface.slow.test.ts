@@ -34,6 +34,7 @@ test('a removal from the library has the name of the outermost part that is gone
     'export weir Client: interface',
     'export weir Node: interface',
     'export weir open: function',
+    'export weir start: function',
     ...lines,
   ]
   const released = library(
@@ -49,6 +50,7 @@ test('a removal from the library has the name of the outermost part that is gone
     'interface Later { all(): void }',
     'interface Node { book: Book; name: string }',
     'function open(): Later;',
+    'function start(): { name: string; stop(): void };',
   )
   const current = library(
     'export weir/client open: function',
@@ -56,6 +58,7 @@ test('a removal from the library has the name of the outermost part that is gone
     "interface Client { key: number; mode: 'open'; book: { rules: { name: string }[] } }",
     'interface Node { name: string }',
     'function open(): Client;',
+    'function start(): Node;',
   )
   const changes = changesOf('library', released, current)
   expect(changes.map(({ name, isRemoved }) => (isRemoved ? name : `~${name}`)).sort()).toEqual([
@@ -65,6 +68,7 @@ test('a removal from the library has the name of the outermost part that is gone
     'book.size',
     'half_open',
     'mode: closed',
+    'start.stop',
     'weir/crdt',
     '~Client.key',
   ])

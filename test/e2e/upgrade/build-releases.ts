@@ -5,6 +5,6 @@ import { PREVIOUS_RELEASE, releasedCommand, releaseMissing } from './released-bu
  * each would build the same release, and on a slow machine that takes longer than a test may.
  */
 export function setup(): void {
-  for (const release of ['0.3.0', '0.4.0', PREVIOUS_RELEASE] as const)
+  for (const release of ['0.3.0', PREVIOUS_RELEASE] as const)
     if (releaseMissing(release) === undefined) releasedCommand(release)
 }
