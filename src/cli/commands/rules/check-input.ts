@@ -55,7 +55,8 @@ export async function loadInput(
   const source = isPiped ? 'stdin' : file
   const text = await readText(file)
   // A program that fails at the other end of a pipe writes nothing.
-  if (typeof text === 'string' && text.trim() === '') throw notFound(source, IS_EMPTY)
+  if (typeof text === 'string' && text.trim() === '')
+    throw invalid('rules', [notFound(source, IS_EMPTY)])
   const document = typeof text === 'string' ? parseYaml(text) : text
   // Manifests and values may have what a rules file may not, such as several documents or aliases.
   const mayBeForeign =
@@ -68,12 +69,14 @@ export async function loadInput(
     if (errors.length > 0) throw invalidText(source, errors)
     return loadResources(resources, source, listener)
   }
-  if (errors.length === 0 && values.some(areHelmValues)) throw notFound(source, HAS_VALUES)
-  if (!isPiped) return [{ place: file, book: await loadFile(document) }]
+  const mayBeValues = errors.length === 0 && values.some(mayBeHelmValues)
+  if (!isPiped && !mayBeValues) return [{ place: file, book: await loadFile(document) }]
   try {
     return [{ place: source, book: loadDocument(document, source, listener) }]
   } catch (error) {
-    throw error instanceof RulesError ? invalidText(source, error.problems) : error
+    if (!(error instanceof RulesError)) throw error
+    const problems = error.problems.map((problem) => toPrintableError(source, problem))
+    throw invalid('rules', [...problems, ...(mayBeValues ? [notFound(source, HAS_VALUES)] : [])])
   }
 }
 
@@ -101,8 +104,8 @@ async function readText(file: string): Promise<string | YamlDocument> {
 
 const OWN_PROPERTY = /^(?:version|defaults|tiers|rules|overrides|domain|name)$/
 
-/** Whether a document is for a chart, and not a rules file or limits for Envoy with mistakes. */
-function areHelmValues(value: unknown): boolean {
+/** Whether the errors of a document end with the advice for Helm values. */
+function mayBeHelmValues(value: unknown): boolean {
   if (!isMapping(value) || value.version === 1 || 'descriptors' in value) return false
   const { rules } = value
   if (Array.isArray(rules)) return 'weir' in value
@@ -116,7 +119,7 @@ async function loadResources(
   listener: WarningListener,
 ): Promise<PlacedRules[]> {
   const rules = findRules(resources)
-  if (rules.length === 0) throw notFound(source, LACKS_RULES)
+  if (rules.length === 0) throw invalid('rules', [notFound(source, LACKS_RULES)])
   let errors: PrintableError[] = []
   const all = rules.flatMap((one) => {
     const place = one.resource
@@ -148,8 +151,8 @@ function loadRulesOf({ resource, document }: RulesOfResource, listener: WarningL
   })
 }
 
-function notFound(place: string, message: string): CommandError {
-  return invalid('rules', [{ place, code: 'rules_not_found', message }])
+function notFound(place: string, message: string): PrintableError {
+  return { place, code: 'rules_not_found', message }
 }
 
 function invalidText(source: string, problems: readonly Problem[]): CommandError {

@@ -160,9 +160,16 @@ describe('weir rules check', () => {
   ])('refuses %s, and names the pipe from Helm', async (_, text) => {
     const { exit, errors } = await check(text)
     expect(errors).toMatch(
-      /valid\nin.yaml .*"helm template .* \| weir rules check -" \[rules_not_found\]$/,
+      /\nin.yaml .*"helm template .* \| weir rules check -" \[rules_not_found\]$/,
     )
     expect(exit).toBe('configuration')
+  })
+
+  it('names the mistakes of a rules file that looks like values', async () => {
+    const { errors } = await check('verson: 1\nrule: [{ name: a, limits: [{ rate: 1/s }] }]\n')
+    expect(errors).toMatch(
+      /in.yaml:1:1 .*did you mean "version".*in.yaml:2:1 .*did you mean "rules"/s,
+    )
   })
 
   it.each([
