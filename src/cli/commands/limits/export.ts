@@ -22,10 +22,11 @@ export async function exportFile(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const path = `${PATH}/export?format=${format}`
+  const lacksGrants = await hasGrants(admin, access)
   await streamRequest(admin, { path }, access, (body) => {
     return out === undefined ? printAll(body, terminal) : save(body, expandHome(out))
   })
-  if (await hasGrants(admin, access))
+  if (lacksGrants)
     terminal.printError(
       'warning: an export has no grants: "weir limits grants" lists them, and "weir backup" saves them',
     )
