@@ -226,7 +226,8 @@ export class HttpClient implements Client {
   }
 
   async usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer> {
-    const { rule, limits, includeBlocked } = question
+    const { rule, limits } = question
+    const includeBlocked = question.includeBlocked || undefined
     const descriptors = descriptorTexts(question.descriptors)
     if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
     const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {

@@ -14,8 +14,9 @@ export function isJoint(check: Check | StepsCheck): check is StepsCheck {
  * check with both `rule` and `all` keeps both, so that the node reports the mistake.
  */
 export function toRequestBody(check: Check | StepsCheck, sha256: Sha256): Check | StepsCheck {
-  const { rule, cost, limits, compare, maxWaitMs, usage } = check as Check
+  const { rule, cost, limits, compare, maxWaitMs } = check as Check
   const descriptors = descriptorTexts((check as Check).descriptors)
+  const usage = check.usage || undefined
   const key = fittingKey((check as Check).key, sha256)
   if (!isJoint(check)) return { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage }
   const all = Array.isArray(check.all)
