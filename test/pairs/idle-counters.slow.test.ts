@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { countersInUse } from '../support/in-process/counters-in-use.ts'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // Nodes restart while a rule is off.
@@ -31,7 +32,7 @@ test('a restarted owner leaves its keys to a node that has switched the rule on'
   const check = { rule: 'main', key: cluster.keyOf('main', 1), cost: 1 }
   await cluster.reload(rulesWith('off'))
   await cluster.restart(1)
-  expect(cluster.node(1).status.rules.map(({ name }) => name)).toEqual(['other'])
+  expect(countersInUse(cluster.node(1))).toEqual(['other'])
   await cluster.reload(rulesWith('enforce'), [0])
   const allowed: boolean[] = []
   for (let sent = 0; sent < 3; sent++) allowed.push((await cluster.check(check)).allowed)

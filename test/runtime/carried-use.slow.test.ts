@@ -4,6 +4,7 @@ import { targetOf } from '../../src/control/managed/limit-entry.ts'
 import { RolloutEditor } from '../../src/control/rollouts/rollout-editor.ts'
 import { findTiersOfKey } from '../../src/insight/keys/tiers-of-key.ts'
 import type { BucketAction } from '../../src/protocols/envoy/quota-protocol.ts'
+import { countersInUse } from '../support/in-process/counters-in-use.ts'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 const BY = { author: '' }
@@ -431,9 +432,7 @@ test('keys keep what they have used if their rule is off while it loses its tier
 
 test('a node that has joined keeps no counter that no key has used', async () => {
   const { cluster } = await start(tiered('20/h'))
-  const [first, ...joiners] = cluster.nodes.map(({ status }) =>
-    status.rules.map(({ name }) => name),
-  )
+  const [first, ...joiners] = cluster.nodes.map(countersInUse)
   expect(joiners).toEqual([first, first])
 })
 

@@ -59,12 +59,6 @@ export class Status {
     return this.#driver.timeMs()
   }
 
-  /** All rules that count: those of the file, and one for each tier and override, with its own name. */
-  get rules(): readonly Rule[] {
-    const states = [...this.#driver.core.limiter.rules]
-    return states.map((state) => state.rule).filter((rule) => !rule.isInternal && !rule.isIdle)
-  }
-
   rule(name: string): Rule | undefined {
     const rule = this.#driver.core.limiter.rule(name)?.rule
     return rule?.hasUnknownLimits ? undefined : rule

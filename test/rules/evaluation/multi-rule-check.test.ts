@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import type { RequestFacts } from '../../../src/rules/matching/request-facts.ts'
+import { countersInUse } from '../../support/in-process/counters-in-use.ts'
 import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { request } from '../request.ts'
 
@@ -222,7 +223,7 @@ describe('a mode for all rules', () => {
 
   test('off counts nothing', () => {
     const at = new MemoryNode(parseRulesValue(RULES).inMode('off'))
-    expect(at.status.rules).toEqual([])
+    expect(countersInUse(at)).toEqual([])
     expect(at.check({ rule: 'per-user', key: 'u' })).toMatchObject({ reason: 'no_rule' })
   })
 })
