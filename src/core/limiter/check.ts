@@ -93,9 +93,9 @@ export interface HashedCheckRequest {
 
 /**
  * Who decided: the key's owner (`owner`), this node with a lease from the owner (`lease`), a
- * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node as a
- * fallback that has no linked peer (`local`), the holder in this node's region (`region`), or this node
- * within the `overshoot` of the rule (`at_once`).
+ * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node if it
+ * has no linked peer or counts nothing (`local`), the holder in this node's region (`region`), or this
+ * node within the `overshoot` of the rule (`at_once`).
  */
 export type DecidedBy = 'owner' | 'lease' | 'replica' | 'cache' | 'local' | 'region' | 'at_once'
 

@@ -62,7 +62,7 @@ export class Router {
   }
 
   learn(slot: number | undefined, upstream: Upstream, { owner, node, decidedBy }: Decided): void {
-    // In local mode a key has no owner, and each node admits a share of the limit.
+    // Such a node has no peer, or has counted nothing. So its answer does not show the owner.
     if (this.#owners === undefined || slot === undefined || decidedBy === 'local') return
     const index = this.#upstreams.indexOf(upstream)
     this.#names[index] = node

@@ -52,7 +52,7 @@ test('an owner without a known address leaves the choice to the nodes in turn', 
   expect([first?.asked.length, second?.asked.length]).toEqual([5, 5])
 })
 
-test('checks in local mode go to each node in turn, because each admits a share', async () => {
+test('checks go to each node in turn while the answers do not show an owner', async () => {
   const [asking, first, second] = await start(
     answering('a', 'a', 'local'),
     answering('b', 'b', 'local'),
