@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Dialler } from '../../../cluster/libp2p/discovery/dialler.ts'
 import { createLibp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
 import { NameServer } from '../../support/network/name-server.ts'
@@ -27,10 +28,15 @@ describe('many nodes behind one IP address', () => {
     const hub = await transports.start('hub')
     const recorder = new Recorder(hub)
     const leaves: Recorder[] = []
+    const dial = vi.spyOn(Dialler.prototype, 'dial')
+    onTestFinished(() => dial.mockRestore())
     for (const name of names) {
       const leaf = await transports.start(name, { seeds: hub.addresses })
-      leaves.push(new Recorder(leaf))
-      await until(`${name} is linked`, () => recorder.isLinked(leaf.self))
+      const heard = new Recorder(leaf)
+      leaves.push(heard)
+      await until(`${name} is linked`, () => heard.isLinked(hub.self))
+      // Its connection for gossipsub follows the link.
+      await Promise.all(dial.mock.results.map(({ value }) => value))
     }
     expect(names.flatMap((name) => transports.faults(name))).toEqual([])
     let turns = 0
