@@ -23,6 +23,11 @@ export const HANDSHAKES_MAX = 2
 /** The next dial begins if a host has not accepted a socket by this time, or a handshake has not ended. */
 export const UNCONNECTED_TURN_MS = 20
 export const HANDSHAKE_TURN_MS = 1_000
+/**
+ * After an `eager` dial, the connection for gossipsub follows this much later. It is longer than `JOIN_SETTLE_MS`:
+ * with little processor time, its handshake would delay the first frames, and the joiner would start alone.
+ */
+export const EAGER_CONNECTION_DELAY_MS = 1_000
 /** Average time between two connections that a node opens for gossipsub. */
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 /** A node that needs no broadcasts wakes up this often for gossipsub, and to see whether it needs them. */

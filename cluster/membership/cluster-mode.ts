@@ -6,7 +6,7 @@ import type { MemberState } from '../message.ts'
  */
 export const SMALL_CLUSTER_MEMBERS_MAX = 8
 /**
- * Up to this size, the connection for gossipsub follows its link at once. Further nodes
+ * Up to this size, the connection for gossipsub follows its link after a second. Further nodes
  * connect later. Higher: checks wait for the handshakes when several nodes start at once.
  */
 export const CONNECTED_NODES_MAX = 3

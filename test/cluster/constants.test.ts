@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest'
 import {
   DIAL_TIMEOUT_MS,
+  EAGER_CONNECTION_DELAY_MS,
   REDIAL_JITTER,
   REDIAL_MS_MAX,
 } from '../../cluster/libp2p/resource-limits.ts'
-import { SEED_JOIN_TIMEOUT_MS } from '../../cluster/membership/join-barrier.ts'
+import { JOIN_SETTLE_MS, SEED_JOIN_TIMEOUT_MS } from '../../cluster/membership/join-barrier.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../cluster/regions/resource-limits.ts'
 import { AWAITED_KEY_MS } from '../../cluster/routing/request-router.ts'
 import {
@@ -75,4 +76,8 @@ test('a question fits into a frame', () => {
 
 test('a forwarded check may wait for its slot as long as any other', () => {
   expect(SLOT_WAIT_MS_MAX).toBe(MAX_WAIT_MS)
+})
+
+test('a joiner learns the members before the handshake for gossipsub takes its processor', () => {
+  expect(EAGER_CONNECTION_DELAY_MS).toBeGreaterThan(JOIN_SETTLE_MS)
 })

@@ -4,7 +4,12 @@ import { asError, errorCodeOf, type OnFault } from '../fault.ts'
 import type { Libp2pNode } from '../libp2p-node.ts'
 import type { DirectLinks } from '../link/direct-links.ts'
 import type { Links } from '../link/links.ts'
-import { CONNECTION_TIMEOUT_MS, DIAL_TIMEOUT_MS, LOOKUP_LATE_MS } from '../resource-limits.ts'
+import {
+  CONNECTION_TIMEOUT_MS,
+  DIAL_TIMEOUT_MS,
+  EAGER_CONNECTION_DELAY_MS,
+  LOOKUP_LATE_MS,
+} from '../resource-limits.ts'
 import type { Answer, Family, NameResolver } from './name-resolver.ts'
 import {
   formatPeerAddress,
@@ -26,7 +31,7 @@ export type DialOutcome =
 
 /**
  * - `direct`: a link of `DirectLinks`. If its handshake fails, a connection of libp2p, whose stream becomes the link.
- * - `eager`: the same without a queue, and a connection for gossipsub follows at once. See `CONNECTED_NODES_MAX`.
+ * - `eager`: the same without a queue, and a connection for gossipsub follows soon. See `CONNECTED_NODES_MAX`.
  * - `relink`: as `direct`, for one of many lost links, with pauses for checks.
  * - `overlay`: only a connection for gossipsub, to a peer that is linked already.
  */
@@ -165,10 +170,13 @@ export class Dialler {
     const outcome = await this.#attempt(ip, peer, signal, kind)
     this.#activeDials.delete(ip)
     if (outcome.type === 'self') this.refusedLinks.onOwnAddress(ip)
-    // The link is in use meanwhile, so the caller neither waits for this connection nor cancels it.
     if (kind === 'eager' && outcome.type === 'connected' && this.#links.has(outcome.peer))
-      void this.dial(ip, outcome.peer, new AbortController().signal, 'overlay')
+      setTimeout(() => this.#connectForGossip(ip, outcome.peer), EAGER_CONNECTION_DELAY_MS).unref()
     return outcome
+  }
+
+  #connectForGossip(ip: string, peer: NodeId): void {
+    if (this.#links.has(peer)) void this.dial(ip, peer, new AbortController().signal, 'overlay')
   }
 
   /** Never rejects. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Dialler } from '../../../cluster/libp2p/discovery/dialler.ts'
+import { Links } from '../../../cluster/libp2p/link/links.ts'
 import { createLibp2pTransport } from '../../../cluster/libp2p/transport.ts'
 import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
 import { NameServer } from '../../support/network/name-server.ts'
@@ -29,13 +30,14 @@ describe('many nodes behind one IP address', () => {
     const recorder = new Recorder(hub)
     const leaves: Recorder[] = []
     const dial = vi.spyOn(Dialler.prototype, 'dial')
-    onTestFinished(() => dial.mockRestore())
+    // Only gossipsub carries the broadcasts.
+    vi.spyOn(Links.prototype, 'peersWithoutGossip').mockReturnValue([])
+    onTestFinished(() => void vi.restoreAllMocks())
     for (const name of names) {
       const leaf = await transports.start(name, { seeds: hub.addresses })
-      const heard = new Recorder(leaf)
-      leaves.push(heard)
-      await until(`${name} is linked`, () => heard.isLinked(hub.self))
-      // Its connection for gossipsub follows the link.
+      leaves.push(new Recorder(leaf))
+      const connections = () => dial.mock.calls.filter(([, , , kind]) => kind === 'overlay').length
+      await until(`${name} connects for gossipsub`, () => connections() === leaves.length)
       await Promise.all(dial.mock.results.map(({ value }) => value))
     }
     expect(names.flatMap((name) => transports.faults(name))).toEqual([])

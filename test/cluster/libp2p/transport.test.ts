@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { vi } from 'vitest'
+import { SilentPeers } from '../../../cluster/libp2p/link/silent-peers.ts'
 import { Libp2pTransports, until } from '../../support/network/libp2p-transports.ts'
 import {
   type TransportHarness,
@@ -11,6 +13,8 @@ const SETTLE_MS = 300
 function libp2pHarness(): Promise<TransportHarness> {
   const transports = new Libp2pTransports()
   const listening = new Map<string, string>()
+  // The stations send no heartbeats, and none may count as silent.
+  const isSilent = vi.spyOn(SilentPeers.prototype, 'isSilent').mockReturnValue(false)
   return Promise.resolve({
     async start(name) {
       const listen = listening.get(name) ?? '/ip4/127.0.0.1/tcp/0'
@@ -22,7 +26,7 @@ function libp2pHarness(): Promise<TransportHarness> {
     kill: (name) => transports.stop(name),
     until,
     settle: () => sleep(SETTLE_MS),
-    stop: () => transports.stopAll(),
+    stop: () => transports.stopAll().finally(() => isSilent.mockRestore()),
   } satisfies TransportHarness)
 }
 

@@ -2,7 +2,10 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { DIAL_DELAY_MS } from '../../../../cluster/libp2p/resource-limits.ts'
+import {
+  DIAL_DELAY_MS,
+  EAGER_CONNECTION_DELAY_MS,
+} from '../../../../cluster/libp2p/resource-limits.ts'
 import { Libp2pTransports, until } from '../../../support/network/libp2p-transports.ts'
 import { Recorder } from '../../../support/network/transport-recorder.ts'
 import { waitedMs } from '../../../support/patient-clock.ts'
@@ -97,7 +100,7 @@ test('a seed is not dialled if the node there has already connected', async () =
   new Recorder(b)
   while (!recorder.isLinked(b.self)) await nextTurn()
   b.addPeer(a.self, [`/ip4/127.0.0.1/tcp/${toA.port}`])
-  await vi.advanceTimersByTimeAsync(DIAL_DELAY_MS)
+  await vi.advanceTimersByTimeAsync(EAGER_CONNECTION_DELAY_MS)
   vi.useRealTimers()
   await until('a has connected for gossipsub', () => toB.connections >= 2)
   await sleep(2 * DIAL_DELAY_MS)
