@@ -1,7 +1,7 @@
 import { CommandError, type ExitCode } from '../../src/base/terminal/exit-code.ts'
 import { alignColumns, renderTable } from '../../src/base/terminal/table.ts'
 import type { Terminal } from '../../src/base/terminal/terminal.ts'
-import { type Finding, type Report, type Table } from '../charts/report.ts'
+import type { Finding, Report, Table } from '../charts/report.ts'
 import { nodeCount, type OwnCluster } from '../studies/forecast/own-cluster.ts'
 import type { Study, StudyOptions, StudyProgress } from '../studies/study.ts'
 import { withSizeWarning } from '../studies/supported-size.ts'

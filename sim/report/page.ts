@@ -1,11 +1,4 @@
-import {
-  type Cell,
-  type Fact,
-  type Figure,
-  type Finding,
-  type Report,
-  type Table,
-} from '../charts/report.ts'
+import type { Cell, Fact, Figure, Finding, Report, Table } from '../charts/report.ts'
 import { COLOURS, DARK_COLOURS, FONT, SERIES_COLOURS, textWidth } from '../charts/theme.ts'
 
 /** The SVG texts of a figure, without its title. */

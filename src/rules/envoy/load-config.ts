@@ -14,11 +14,7 @@ import type { RulesShape } from '../validation/schema.ts'
 import { buildRules } from './build-rules.ts'
 import { buildLevel } from './build-tree.ts'
 import { describeMisplaced, findConfigErrors, findConfigWarnings } from './config-errors.ts'
-import {
-  findFolderMistake,
-  listConfigFiles,
-  selectConfigFiles,
-} from './config-files.ts'
+import { findFolderMistake, listConfigFiles, selectConfigFiles } from './config-files.ts'
 import { type ConfigShape, type DescriptorShape, shapeValidator } from './config-schema.ts'
 import type { ConfigOptions, ConfigSource } from './config-source.ts'
 import { type DescriptorDomains, listDescriptorLimits } from './descriptor-tree.ts'

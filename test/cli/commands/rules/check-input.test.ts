@@ -168,7 +168,7 @@ describe('weir rules check', () => {
   it('names the mistakes of a rules file that looks like values', async () => {
     const { errors } = await check('verson: 1\nrule: [{ name: a, limits: [{ rate: 1/s }] }]\n')
     expect(errors).toMatch(
-      /in.yaml:1:1 .*did you mean "version".*in.yaml:2:1 .*did you mean "rules"/s,
+      /in.yaml:1:1 .*did you mean "version".*in.yaml:2:1 .*unknown property "rule"/s,
     )
   })
 

@@ -218,6 +218,6 @@ describe('the usage for operators', () => {
     const answer = await post('/v1/check', { rule: 'api', key: 'acme', usage: true })
     expect(answer.json().usage).toEqual([quotaOf(1)])
     const exported = await node.admin.inject({ url: '/api/v1/rate-limits/export?format=csv' })
-    expect(exported.body).toMatch(/,billing_day\r?\n.*,2026-12-31T09:30:00Z\r?\n/)
+    expect(exported.body).toMatch(/,billing_day,afterwards\r?\n.*,2026-12-31T09:30:00Z,\r?\n/)
   })
 })
