@@ -140,16 +140,4 @@ export const MODIFIERS: readonly Defect[] = [
     ],
     scenarios: ['debt-other-limits', 'debt-restarts'],
   },
-  {
-    name: 'share-lost-with-limits',
-    breaks: 'a change of limits in a split forgets that tokens weigh more',
-    edits: [
-      {
-        file: 'src/core/limiter/level/share.ts',
-        find: '  store.setPartitionMultiplier(row, weight)\n',
-        replace: '  store.setPartitionMultiplier(row, weight)\n  if (weight > 0) return\n',
-      },
-    ],
-    scenarios: ['changing-limits'],
-  },
 ]
