@@ -53,7 +53,12 @@ export function blockKey(options: ChangeOptions, terminal: Terminal): Promise<Ex
 export async function removeLimits(options: ChangeOptions, terminal: Terminal): Promise<ExitCode> {
   const id = await findId(options)
   const request = { method: 'DELETE', path: `/${encodeURIComponent(id)}` } as const
-  return change(request, { ...options, id }, terminal)
+  return change(
+    request,
+    { ...options, id },
+    terminal,
+    'the entry is removed, and the same limits apply without it',
+  )
 }
 
 /** `weir limits undo` */
@@ -72,12 +77,13 @@ async function change(
   { method, path, body }: NodeRequest,
   options: ChangeOptions,
   terminal: Terminal,
+  unchangedText?: string,
 ): Promise<ExitCode> {
   const { admin } = options
   const request = { method, path: `${PATH}${path}${changeQuery(options)}`, body }
   const answer = (await requestOrFail(admin, request, options)) as ChangeResult
   const result = { ...answer, changes: answer.changes.map((line) => withKey(line, options)) }
-  return printChange(result, options, terminal)
+  return printChange(result, options, terminal, unchangedText)
 }
 
 export function printChange(

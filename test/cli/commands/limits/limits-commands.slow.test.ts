@@ -321,3 +321,8 @@ test('limits history has no row without a name for a restored removal', async ()
   expect(terminal.errors.at(-1)).toContain('not listed: 1 removal')
   expect(await weir('history', ...ACME)).toMatch(/per-user +acme .* removed/)
 })
+
+test('limits rm says that it has removed an entry that equals the rules file', async () => {
+  await weir('set', '--rule', 'per-user', '--limits', '5/m')
+  expect(await weir('rm', '--rule', 'per-user')).toContain('the entry is removed')
+})
