@@ -76,7 +76,7 @@ export async function loadInput(
   } catch (error) {
     if (!(error instanceof RulesError)) throw error
     const problems = error.problems.map((problem) => toPrintableError(source, problem))
-    throw invalid('rules', [...problems, ...(mayBeValues ? [notFound(source, HAS_VALUES)] : [])])
+    throw invalid('rules', mayBeValues ? [notFound(source, HAS_VALUES), ...problems] : problems)
   }
 }
 
@@ -104,7 +104,7 @@ async function readText(file: string): Promise<string | YamlDocument> {
 
 const OWN_PROPERTY = /^(?:version|defaults|tiers|rules|overrides|domain|name)$/
 
-/** Whether the errors of a document end with the advice for Helm values. */
+/** Whether the errors of a document begin with the advice for Helm values. */
 function mayBeHelmValues(value: unknown): boolean {
   if (!isMapping(value) || value.version === 1 || 'descriptors' in value) return false
   const { rules } = value

@@ -160,7 +160,7 @@ describe('weir rules check', () => {
   ])('refuses %s, and names the pipe from Helm', async (_, text) => {
     const { exit, errors } = await check(text)
     expect(errors).toMatch(
-      /\nin.yaml .*"helm template .* \| weir rules check -" \[rules_not_found\]$/,
+      /valid\nin.yaml .*"helm template .* \| weir rules check -" \[rules_not_found\]$/m,
     )
     expect(exit).toBe('configuration')
   })
