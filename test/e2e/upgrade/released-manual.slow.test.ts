@@ -27,7 +27,7 @@ describe(`the manual of release ${PREVIOUS_RELEASE}:`, () => {
   let released: readonly Block[] = []
   beforeAll(async () => {
     if (missing !== undefined) return
-    // Whoever upgrades names the new files and images.
+    // An upgrading user names the new files and images.
     released = blocksOfManual(releasedPaths(PREVIOUS_RELEASE, 'README.md', 'docs'), (path) =>
       releasedFile(PREVIOUS_RELEASE, path).replaceAll(PREVIOUS_RELEASE, currentRelease()),
     )
