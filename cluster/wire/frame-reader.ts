@@ -105,12 +105,6 @@ export class FrameReader {
     return items
   }
 
-  /** Skips an optional field that is not in use, whatever it contains. */
-  skip(): this {
-    if (!this.isAtEnd) this.#index += 1
-    return this
-  }
-
   /** Skips the next field if it has this value. Returns whether it had. */
   skipIf(field: unknown): boolean {
     const isNext = this.#fields[this.#index] === field

@@ -282,9 +282,9 @@ function decodeFields(
         view: frame.uint32(),
         members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
         counts: frame.nested(decodeSenderCounts),
-        refusedKeys: frame
-          .skip()
-          .optional((item) => item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey)),
+        refusedKeys: afterReservedField(frame).optional((item) =>
+          item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey),
+        ),
       }
     case 'membership-sync':
       return {
@@ -326,7 +326,7 @@ function decodeFields(
         view: frame.uint32(),
         needsSignOfLife: frame.boolean(),
         gossipSequence: frame.uint(),
-        contacts: frame.skip().optional(decodeContacts),
+        contacts: afterReservedField(frame).optional(decodeContacts),
       }
     case 'question':
     case 'report':
@@ -340,6 +340,12 @@ function decodeFields(
     default:
       return decodeEntryMessage(type, frame)
   }
+}
+
+/** Skips the reserved field of gossip and heartbeats, in which release 0.8.0 can report its weights. */
+function afterReservedField(frame: FrameReader): FrameReader {
+  frame.optional((item) => item.nested((report) => [report.uint32(), report.uint32s(8)]))
+  return frame
 }
 
 function decodeContacts(frame: FrameReader): number[] {

@@ -178,6 +178,7 @@ describe('invalid bytes', () => {
     ['levels of a hash beyond its word', levelsFrame([10, 1, 1_000], [1, 2 ** 32, 3, 4]), 'shape'],
     ['a negative level', levelsFrame([10, 1, 1_000], [1, 2, -3, 4]), 'shape'],
     ['a level that is no whole number', levelsFrame([10, 1, 1_000], [1, 2, 3.5, 4]), 'shape'],
+    ['a number in the reserved field', packed([2, 10, 1, 1, 1, false, 1, -1, []]), 'shape'],
     ['the reserved kind 8', packed([2, 8, [[1, ['n1'], [1_000]]]]), 'version'],
     ['the reserved kind 9', packed([2, 9, 1, 0, 2, [[], []]]), 'version'],
     ['text for a number', packed([1, 1, '0', []]), 'shape'],
