@@ -259,8 +259,8 @@ export class Node {
     const inRegion = state.rule.regions && this.#decideInRegion(check)
     if (inRegion !== undefined) return inRegion
 
-    const isOwner = owner === this.#id && placement.members.length > 0
-    if (isOwner && this.replica.canDecide(nowMs, key.hi)) {
+    const mayDecideHere = owner === this.#id && this.replica.canDecide(nowMs, key.hi)
+    if (mayDecideHere && placement.members.length > 0) {
       return this.#decideHere(check, 'owner')
     }
 
