@@ -28,7 +28,7 @@ const NOW_MS = SECOND_MS + 300_000
 
 const AGE_MS = NOW_MS - SECOND_MS
 
-/** The upgrade steps change the rules of these releases. Release 0.8.0 gives the results these versions. */
+/** The version of each sample's rules after the upgrade steps, as release 0.8.0 computes it. */
 const VERSIONS_AFTER_STEPS: Readonly<Record<string, string>> = {
   '0.1.0': '1956f741ccedd9b7',
   '0.2.0': '9dbe3580d6affce1',
