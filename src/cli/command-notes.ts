@@ -169,6 +169,7 @@ advice as mend. A check does not pass when:
   start       the node cannot start, or cannot join after 5 s
   reload      the rules that were read last are invalid
   rules       another node enforces other rules, or has not reported which
+  callers     checks of the last 5 minutes have named a rule that this node lacks
   limits      the node became ready without all limits that were set at run time
   adapt       an adaptive limit is lowered, frozen or ended
   members     a member is unreachable, failed, joining or not linked, or has a

@@ -3,6 +3,8 @@ import type { KeyTemplate } from './matching/key-template.ts'
 import type { RequestPattern } from './matching/request-pattern.ts'
 import type { Priority } from './priority.ts'
 
+export const RULE_NAME_PATTERN = '^[a-z0-9][a-z0-9._-]*$'
+
 /** The rules of a rules file, with defaults applied. */
 
 /** `shadow`: checks are counted and reported, but never denied. `off`: checks are not counted. */

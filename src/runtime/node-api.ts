@@ -156,6 +156,8 @@ export interface NodeStatus extends Readiness {
   readonly overloaded?: number
   /** Some peers whose forwarded client addresses were ignored in the last five minutes. */
   readonly untrustedProxies?: readonly string[]
+  /** Rules that this node lacks, and that checks have named in the last five minutes. */
+  readonly unknownRules?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */
   readonly missing?: readonly MissingMember[]
   /** Whether the node uses the protocol of large clusters. */

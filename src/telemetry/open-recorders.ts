@@ -41,6 +41,11 @@ export async function openRecorders(
   const metrics = createMetrics({
     book,
     lostLogLines: options.lostLogLines,
+    onUnknownRule: (rule) =>
+      log.error(
+        { event: 'unknown_rule', rule },
+        `Checks name the rule "${rule}", which is not defined, so it limits nothing. Restore the rule, or correct its name in the application.`,
+      ),
     isRemote: replica.regions.own === undefined ? undefined : remoteNameMatcher(replica),
   })
   const onEvent = (type: EventType) => metrics.events[type].inc()

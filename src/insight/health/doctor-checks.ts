@@ -59,6 +59,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['start', checkStart],
   ['reload', checkReload],
   ['rules', checkRules],
+  ['callers', checkCallers],
   ['limits', checkManagedLimits],
   ['adapt', checkAdaptiveLimits],
   ['members', checkMembers],
@@ -83,7 +84,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
 ])
 
 /** The checks that say something about the node alone. */
-const OWN_CHECKS = ['reload', 'seeds', 'keys', 'event-loop', 'overload', 'proxies']
+const OWN_CHECKS = ['reload', 'callers', 'seeds', 'keys', 'event-loop', 'overload', 'proxies']
 
 /**
  * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each
@@ -156,6 +157,12 @@ function checkRules({ rules, members }: NodeStatus): ReturnType<DoctorCheck> {
   if (unknown.length === 0) return pass(`all nodes enforce version ${rules.version}`)
   const fix = 'try again when they are linked'
   return warn(`unknown rules version: ${namesOf(unknown)}`, fix)
+}
+
+function checkCallers({ unknownRules = [] }: NodeStatus): ReturnType<DoctorCheck> {
+  if (unknownRules.length === 0) return pass('no check of the last 5 minutes named an unknown rule')
+  const detail = `checks name rules that are not defined, and so limit nothing: ${unknownRules.join(', ')}`
+  return fail(detail, 'restore these rules, or correct their names in the applications')
 }
 
 function checkManagedLimits({ managedLimits }: NodeStatus): ReturnType<DoctorCheck> {

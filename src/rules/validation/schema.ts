@@ -1,7 +1,7 @@
 import { type TSchema, Type } from 'typebox'
 import { COST_MAX, RULE_NAME_BYTES_MAX, RULES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import { DEFAULT_ON_PARTITION } from '../../core/limiter/policy.ts'
-import { HEADER_FAMILIES, MODES, RULE_PRIORITIES } from '../definition.ts'
+import { HEADER_FAMILIES, MODES, RULE_NAME_PATTERN, RULE_PRIORITIES } from '../definition.ts'
 import { DURATION_PATTERN } from '../values/duration.ts'
 import { OVERSHOOT_PATTERN } from '../values/overshoot.ts'
 import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './limit-schema.ts'
@@ -14,7 +14,6 @@ import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './lim
  * for its rate.
  */
 
-const RULE_NAME_PATTERN = '^[a-z0-9][a-z0-9._-]*$'
 const METHOD_PATTERN = '^[A-Z][A-Z_-]*$'
 const TEXT_CHARACTERS_MAX = 1_024
 

@@ -85,7 +85,10 @@ export class CheckRecorder {
     }
     // The shedding has counted it, like requests that are rejected unread.
     if (result.code === 'overloaded') return 'none'
-    return this.#counters.countRejection('rule' in input ? input.rule : '')
+    if (!isJoint(input))
+      return this.#counters.countRejection('rule' in input ? input.rule : undefined)
+    const unknown = input.all.find(({ rule }) => !this.#counters.rules.has(rule))
+    return this.#counters.countRejection(unknown?.rule)
   }
 
   /** See `CheckObserver`. */

@@ -27,6 +27,7 @@ export interface EdgeStatus extends Readiness {
   readonly joinProblems: readonly JoinProblem[]
   readonly overloaded: number
   readonly untrustedProxies: readonly string[]
+  readonly unknownRules: readonly string[]
   readonly overshootForwards: readonly RuleForwards[]
   readonly noticeableOvershoots: readonly NoticeableOvershoot[]
   readonly missing: readonly MissingMember[]
@@ -62,6 +63,7 @@ export function nodeStatus(
     joinProblems: edge.joinProblems,
     overloaded: edge.overloaded,
     ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
+    ...(edge.unknownRules.length > 0 && { unknownRules: edge.unknownRules }),
     ...(edge.overshootForwards.length > 0 && { overshootForwards: edge.overshootForwards }),
     ...(edge.noticeableOvershoots.length > 0 && {
       noticeableOvershoots: edge.noticeableOvershoots,

@@ -108,6 +108,7 @@ export class Status {
       untrustedProxies: driver.book.definitions.some(usesAddress)
         ? metrics.checks.recentAnswers.untrustedProxies
         : [],
+      unknownRules: [...metrics.checks.unknownRules.checksByName.keys()],
       overshootForwards: this.overshootForwards.recent(),
       noticeableOvershoots: noticeableOvershoots(driver),
       missing: timeline.missing,

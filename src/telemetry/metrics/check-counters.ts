@@ -5,6 +5,7 @@ import type { AnswerReason, RuleAnswer } from '../../rules/evaluation/rule-answe
 import type { Histogram, Observations } from './histogram.ts'
 import { labelValues, mapLabels } from './labelled-counters.ts'
 import { RecentAnswers } from './recent-answers.ts'
+import { UnknownRules } from './unknown-rules.ts'
 
 /**
  * The algorithm that decided a check: that of the limit which the numbers of the answer describe.
@@ -123,14 +124,21 @@ export class CheckCounters {
   /** Requests that match no rule, and checks of rules that do not exist. */
   noRuleChecks = 0
   unknownRuleChecks = 0
+  readonly unknownRules: UnknownRules
   /** Whether the member with this name is in another region. Undefined if this node has no region. */
   readonly isRemote: ((name: string) => boolean) | undefined
   /** For the live page. Monitoring systems compute the same from the counters. */
   readonly recentAnswers = new RecentAnswers()
   readonly #latency: Record<RequestStrategy, Record<DecisionPath, Observations>>
 
-  constructor(rules: CountedRules, latency: Histogram, isRemote?: (name: string) => boolean) {
+  constructor(
+    rules: CountedRules,
+    latency: Histogram,
+    isRemote?: (name: string) => boolean,
+    onUnknownRule?: (name: string) => void,
+  ) {
     this.isRemote = isRemote
+    this.unknownRules = new UnknownRules(onUnknownRule)
     this.setRules(rules)
     const active = new Set<RequestStrategy>(['mixed'])
     for (const { strategies } of this.#rules.values()) {
@@ -149,8 +157,10 @@ export class CheckCounters {
   setRules({ definitions, coreRules }: CountedRules): void {
     const previous = new Map(this.#rules)
     this.#rules.clear()
-    for (const { name } of definitions)
+    for (const { name } of definitions) {
       this.#rules.set(name, previous.get(name) ?? new RuleCounters())
+      this.unknownRules.forget(name)
+    }
     this.#byLimit.clear()
     for (const { name, limits, individualLimits = [] } of coreRules) {
       const counters = this.#rules.get(ruleNameOf(name))
@@ -199,11 +209,14 @@ export class CheckCounters {
     return 'none'
   }
 
-  /** All unknown rules share one series, so that callers cannot create labels. */
-  countRejection(rule: string): Strategy {
-    const counters = this.#rules.get(rule)
-    if (counters === undefined) this.unknownRuleChecks++
-    else counters.rejections++
+  /** `rule` is undefined for a check that names none. */
+  countRejection(rule: string | undefined): Strategy {
+    const counters = this.#rules.get(rule ?? '')
+    if (counters !== undefined) counters.rejections++
+    else {
+      this.unknownRuleChecks++
+      if (rule !== undefined) this.unknownRules.count(rule)
+    }
     return 'none'
   }
 

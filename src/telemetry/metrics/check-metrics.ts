@@ -47,6 +47,10 @@ export function registerCheckMetrics(counters: CheckCounters, registry: MetricRe
       counter.inc({ result: 'rejected', ...withoutRule }, counters.unknownRuleChecks)
     },
   )
+  registry.collectCounter('rate_limiter_unknown_rule_checks_total', ['rule'], (counter) => {
+    for (const [rule, { checks }] of counters.unknownRules.checksByName)
+      counter.inc({ rule }, checks)
+  })
   registry.collectCounter('rate_limiter_denials_total', ['reason', 'rule'], (counter) => {
     for (const [rule, { strategies }] of rules) {
       for (const { denied } of strategies.values()) {

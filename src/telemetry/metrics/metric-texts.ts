@@ -58,6 +58,10 @@ export const METRIC_TEXTS = {
     'Share of the assigned rates that gateways have not used in their last reports.',
   rate_limiter_client_failures_total:
     'Number of checks that clients have decided by their option onFailure. They report them when a node answers again.',
+  rate_limiter_unknown_rule_checks_total:
+    'Number of checks that name a rule which this node lacks. A series ends five minutes after its last check.',
+  rate_limiter_untrusted_proxy_requests_total:
+    'Number of requests that applications have limited by the address of a proxy which they do not trust.',
   rate_limiter_comparisons_total:
     'Number of checks that another limiter has decided too, by both decisions.',
   rate_limiter_config_reloads_total: 'Number of reloads of the rules.',

@@ -85,6 +85,8 @@ export interface MetricsOptions {
   readonly registry?: Registry
   /** Whether the member with this name is in another region. Absent if this node has no region. */
   readonly isRemote?: ((name: string) => boolean) | undefined
+  /** Called when checks begin to name a rule that this node lacks. */
+  readonly onUnknownRule?: (name: string) => void
   /** The number of lines that could not be written to the log. */
   readonly lostLogLines?: (() => number) | undefined
 }
@@ -101,6 +103,8 @@ export class Metrics {
   readonly checks: CheckCounters
   /** The checks that clients have decided without a node, by their reports. */
   readonly clientFailures: Counter
+  /** The requests that applications have limited by the address of their proxy, by their reports. */
+  readonly untrustedProxyRequests: Counter
 
   readonly #forwardSeconds: Observations
   readonly #forwards: Record<ForwardResult, LabelCounter>
@@ -126,9 +130,10 @@ export class Metrics {
     const registry = new MetricRegistry(this.#prometheus)
     this.registry = registry
     const latency = registry.histogram('rate_limiter_latency_seconds', LATENCY_BUCKETS)
-    this.checks = new CheckCounters(book, latency, options.isRemote)
+    this.checks = new CheckCounters(book, latency, options.isRemote, options.onUnknownRule)
     registerCheckMetrics(this.checks, registry)
     this.clientFailures = registry.counter('rate_limiter_client_failures_total')
+    this.untrustedProxyRequests = registry.counter('rate_limiter_untrusted_proxy_requests_total')
     this.#forwardSeconds = registry
       .histogram('rate_limiter_forward_seconds', LATENCY_BUCKETS)
       .series()
@@ -216,6 +221,7 @@ export class Metrics {
   observeTick(lateSeconds: number, nowMs: number): void {
     this.#eventLoopLag.observe(lateSeconds)
     this.checks.recentAnswers.tick(nowMs)
+    this.checks.unknownRules.tick(nowMs)
   }
 
   /** All metrics in the text format of Prometheus. */

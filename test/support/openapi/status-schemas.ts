@@ -94,6 +94,7 @@ export const StatusBody = Type.Object({
     }),
   ),
   untrustedProxies: optionalList(Type.String()),
+  unknownRules: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),
   ),
