@@ -98,6 +98,8 @@ export interface RuleDefinition {
   /** Absent: the rule only applies to checks that name it. */
   readonly key?: KeyTemplate
   readonly onMissingKey: 'deny' | 'skip' | KeyTemplate
+  /** Present if the rule ignores a request that also lacks the key of `onMissingKey`. */
+  readonly skipsWithoutAnyKey?: true
   /** Gives the day on which the months and years of a key begin. Absent: they follow the calendar. */
   readonly billingDay?: KeyTemplate
   /** Limits, or the choice of a tier. */

@@ -53,6 +53,9 @@ export const DIAGNOSTICS = {
   time_zone_unknown: 'error',
 
   address_malformed: 'error',
+  odd_character: 'error',
+  override_shadowed: 'error',
+  file_skipped: 'error',
   rules_missing: 'error',
   secret_missing: 'error',
   admin_token_missing: 'error',
@@ -61,8 +64,6 @@ export const DIAGNOSTICS = {
   workers_without_peers: 'error',
   workers_without_room: 'error',
 
-  match_doubtful: 'warning',
-  odd_character: 'warning',
   limit_redundant: 'warning',
   drain_empties_long_limit: 'warning',
   regions_not_leased: 'warning',
@@ -75,9 +76,7 @@ export const DIAGNOSTICS = {
   billing_day_unused: 'warning',
   tier_unused: 'warning',
   override_expired: 'warning',
-  override_shadowed: 'warning',
   descriptor_shadowed: 'warning',
-  file_skipped: 'warning',
   variable_unknown: 'warning',
   variable_empty: 'warning',
   time_reversed: 'warning',

@@ -8,7 +8,7 @@ import {
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import { findMatchErrors } from '../../rules/validation/match-problems.ts'
+import { findMatchErrors } from '../../rules/validation/match-errors.ts'
 import { validateRules } from '../../rules/validation/validate.ts'
 import { applyChanges, shapeOf, withoutOverrides } from './effective-rules.ts'
 import { findLaterShapeError, interrupting, withoutLater } from './later-limits.ts'

@@ -373,23 +373,21 @@ type KeyResolution =
   | { readonly type: 'none'; readonly why: Unmatched['why']; readonly detail: string }
 
 function resolveKey(
-  { name, key, onMissingKey }: RuleDefinition,
+  { name, key, onMissingKey, skipsWithoutAnyKey }: RuleDefinition,
   facts: RequestFacts,
 ): KeyResolution {
   if (key === undefined) {
     return { type: 'none', why: 'no_key', detail: 'checks name the rule and a key themselves' }
   }
-  const expansion = expandKey(key, name, facts)
+  const first = expandKey(key, name, facts)
+  const hasFallback = first.type === 'missing' && typeof onMissingKey === 'object'
+  const expansion = hasFallback ? expandKey(onMissingKey, name, facts, true) : first
   if (expansion.type === 'key') return expansion
-  if (onMissingKey === 'deny') {
-    if (!isPreflight(facts)) return expansion
-    const detail = `a CORS preflight has no ${expansion.missing}`
-    return { type: 'none', why: 'preflight', detail }
-  }
-  if (onMissingKey === 'skip') {
+  if (onMissingKey === 'skip' || skipsWithoutAnyKey) {
     return { type: 'none', why: 'key_missing_skip', detail: `${expansion.missing} is missing` }
   }
-  return expandKey(onMissingKey, name, facts, true)
+  if (!isPreflight(facts)) return expansion
+  return { type: 'none', why: 'preflight', detail: `a CORS preflight has no ${expansion.missing}` }
 }
 
 /** Returns what is wrong with the name, if one is given and no rule has it. */

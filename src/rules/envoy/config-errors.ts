@@ -1,6 +1,5 @@
 import { errorAt, type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { TextPattern } from '../matching/text-pattern.ts'
-import { findOddCharacters } from '../validation/character-warnings.ts'
 import { isMapping, type Mapping } from '../validation/limit-errors.ts'
 import { DESCRIPTOR_PROPERTIES, UNITS } from './config-schema.ts'
 
@@ -76,10 +75,7 @@ function validateLimit(path: Path, limit: Mapping): UnlocatedError[] {
 
 /** Finds descriptors that no call reaches. */
 export function findConfigWarnings(config: Mapping): UnlocatedError[] {
-  return [
-    ...findOddCharacters([], config, ['metadata']),
-    ...warnLevel(['descriptors'], config.descriptors),
-  ]
+  return warnLevel(['descriptors'], config.descriptors)
 }
 
 function warnLevel(path: Path, descriptors: unknown): UnlocatedError[] {

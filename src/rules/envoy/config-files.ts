@@ -56,7 +56,7 @@ export async function selectConfigFiles(
     else if (!(await hasDomain(file))) continue
     else if (!AFTER_YAML.test(name)) selected.push(file)
     else {
-      const message = `is skipped, because its name continues after the ending of YAML: rename it to ${quote(name.replace(AFTER_YAML, '$1'))}, or remove it`
+      const message = `has limits, but its name continues after the ending of YAML: rename it to ${quote(name.replace(AFTER_YAML, '$1'))}, or let it end in .bak to leave it out`
       skipped.push({ file, message })
     }
   }

@@ -10,6 +10,7 @@ import { locateError, type YamlDocument } from '../../base/documents/yaml-docume
 import { readYamlFile } from '../../base/documents/yaml-file.ts'
 import { RulesError } from '../loading/rules-error.ts'
 import type { WarningListener } from '../loading/warning-listener.ts'
+import { findOddCharacters } from '../validation/odd-characters.ts'
 import type { RulesShape } from '../validation/schema.ts'
 import { buildRules } from './build-rules.ts'
 import { buildLevel } from './build-tree.ts'
@@ -42,6 +43,11 @@ export async function loadConfig(
   listener?: WarningListener,
 ): Promise<LoadedConfig> {
   const { selected: paths, skipped } = await selectConfigFiles(path, await listConfigFiles(path))
+  const [unclear] = skipped
+  if (unclear !== undefined) {
+    const { file, message } = unclear
+    throw new RulesError(file, [{ code: 'file_skipped', message, path: [], line: 0, column: 0 }])
+  }
   const mistake = await findFolderMistake(path, paths)
   if (mistake !== undefined) {
     throw new RulesError(path, [{ ...mistake, path: [], line: 0, column: 0 }])
@@ -49,9 +55,6 @@ export async function loadConfig(
   const sources: ConfigSource[] = []
   for (const source of paths) {
     sources.push({ source, document: await readYamlFile(source, 'foreign') })
-  }
-  for (const { file, message } of skipped) {
-    listener?.onWarning({ place: file, code: 'file_skipped', message })
   }
   return compileConfig(path, sources, options, listener)
 }
@@ -95,7 +98,11 @@ function findProblems(document: YamlDocument, value: unknown): Problem[] {
     : (validate.errors ?? [])
         .flatMap((error) => toSchemaErrors(error, 'the file'))
         .map(describeMisplaced)
-  return removeDuplicates([...errors, ...findConfigErrors(value)])
+  return removeDuplicates([
+    ...errors,
+    ...findConfigErrors(value),
+    ...findOddCharacters([], value, ['metadata']),
+  ])
     .map((error) => locateError(document, error))
     .sort((a, b) => a.line - b.line || a.column - b.column)
 }

@@ -89,7 +89,8 @@ function compileRule(
   defaults: RuleDefaults,
   compile: LimitsCompiler,
 ): RuleDefinition {
-  const { name, description, match, key, on_missing_key: missing = 'deny', block } = rule
+  const { name, description, match, key, block } = rule
+  const [missing = 'deny', withoutAnyKey] = [rule.on_missing_key ?? []].flat()
   const headers = rule.headers ?? defaults.headers
   const onPartition = rule.on_partition ?? inheritedPolicy(rule, defaults.on_partition)
   const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? false
@@ -112,6 +113,7 @@ function compileRule(
     ...(key !== undefined && { key: compileKey(key, hasLoosePaths) }),
     onMissingKey:
       missing === 'deny' || missing === 'skip' ? missing : compileKey(missing, hasLoosePaths),
+    ...(withoutAnyKey === 'skip' && { skipsWithoutAnyKey: true }),
     ...(rule.billing_day !== undefined && { billingDay: compileTemplate(rule.billing_day) }),
     ...(rule.regions === 'lease' && { regions: rule.regions }),
     ...(rule.tier === undefined
@@ -170,12 +172,23 @@ function compileAdapt({ down_to, when, mode }: NonNullable<RuleShape['adapt']>):
 }
 
 function compilePattern(
-  { method, path, host, ip, domain, descriptor }: NonNullable<RuleShape['match']>,
+  {
+    method,
+    path,
+    except_path: exceptions,
+    host,
+    ip,
+    domain,
+    descriptor,
+  }: NonNullable<RuleShape['match']>,
   hasLoosePaths: boolean,
 ): RequestPattern {
   return {
     ...(method !== undefined && { methods: typeof method === 'string' ? [method] : method }),
     ...(path !== undefined && { path: pathPattern(path, hasLoosePaths) }),
+    ...(exceptions !== undefined && {
+      exceptPaths: [exceptions].flat().map((text) => pathPattern(text, false)),
+    }),
     ...(host !== undefined && { host: hostPattern(host) }),
     ...(ip !== undefined && { client: clientPattern([ip].flat()) }),
     ...(domain !== undefined && { domain }),

@@ -9,12 +9,13 @@ import { readYamlFile } from '../../base/documents/yaml-file.ts'
 import { createValueDocument } from '../../base/documents/yaml-value.ts'
 import { RuleBook } from '../book/rule-book.ts'
 import type { RulesDefinition } from '../definition.ts'
-import { findCharacterWarnings } from '../validation/character-warnings.ts'
-import { findMatchErrors, findMatchWarnings } from '../validation/match-problems.ts'
+import { findMatchErrors } from '../validation/match-errors.ts'
+import { findCharacterErrors } from '../validation/odd-characters.ts'
 import { findPairWarnings } from '../validation/pair-errors.ts'
 import { findSuggestions } from '../validation/rule-suggestions.ts'
 import { findWarnings } from '../validation/rule-warnings.ts'
 import type { RulesShape } from '../validation/schema.ts'
+import { findShadowedOverrides } from '../validation/shadowed-overrides.ts'
 import { restoreTierNames } from '../validation/tier-names.ts'
 import { validateRules } from '../validation/validate.ts'
 import { RulesError } from './rules-error.ts'
@@ -99,17 +100,15 @@ function validateDocument(
   const { definition, errors } = validateRules(value, kind)
   if (definition === undefined) throw new RulesError(source, locateAll(document, errors))
   const shape = value as RulesShape
-  const inRules = (find: typeof findMatchErrors) =>
-    shape.rules.flatMap((rule, index) => find(['rules', `${index}`], rule))
-  const matchErrors = inRules(findMatchErrors)
-  if (matchErrors.length > 0) throw new RulesError(source, locateAll(document, matchErrors))
+  // Only new rules are judged so: stored ones must still load.
+  const mistakes = [
+    ...shape.rules.flatMap((rule, index) => findMatchErrors(['rules', `${index}`], rule)),
+    ...findCharacterErrors(shape),
+    ...findShadowedOverrides(definition.overrides),
+  ]
+  if (mistakes.length > 0) throw new RulesError(source, locateAll(document, mistakes))
   const warnings = listener
-    ? [
-        ...inRules(findMatchWarnings),
-        ...findCharacterWarnings(shape),
-        ...findPairWarnings(definition, shape),
-        ...findWarnings(definition, listener.nowMs),
-      ]
+    ? [...findPairWarnings(definition, shape), ...findWarnings(definition, listener.nowMs)]
     : []
   for (const warning of locateAll(document, warnings)) {
     listener?.onWarning(toPrintableError(source, warning))

@@ -3,7 +3,8 @@ import { canonicalHost } from './host-name.ts'
 import { matchesMethod } from './http-method.ts'
 import { containsNetwork, type Network, networkOf, parseNetwork } from './ip-network.ts'
 import type { RequestFacts } from './request-facts.ts'
-import { looseSegments, pathSegments, patternSegments } from './url-path.ts'
+import { foldSelector } from './selector.ts'
+import { canonicalPath, looseSegments, pathSegments, patternSegments } from './url-path.ts'
 import { matchesText, matchesWildcard, type WildcardSyntax } from './wildcard.ts'
 
 /** The conditions of a rule. All given conditions must hold. */
@@ -11,11 +12,13 @@ export interface RequestPattern {
   readonly methods?: readonly string[]
   /** See `matchesPath`. */
   readonly path?: PathPattern
+  /** See `findException`. */
+  readonly exceptPaths?: readonly Pattern[]
   readonly host?: Pattern
   readonly client?: ClientPattern
   /** The domain of a descriptor of Envoy, which then has exactly the keys of `descriptors`. */
   readonly domain?: string
-  /** Required values of descriptors. `*` matches any text, and a network its addresses. */
+  /** Required values of descriptors, in any spelling. `*` matches any text, and a network its addresses. */
   readonly descriptors?: ReadonlyMap<string, string>
 }
 
@@ -87,6 +90,10 @@ export function findMismatch(
       return { why: 'path', detail: `${path ?? 'no path'} does not match ${pattern.path.text}` }
     }
   }
+  const exception = pattern.exceptPaths && findException(pattern.exceptPaths, request)
+  if (exception !== undefined) {
+    return { why: 'path', detail: `${path} is left out by ${exception.text}` }
+  }
   if (pattern.host !== undefined && findHost(pattern.host, host) === undefined) {
     return { why: 'host', detail: `${host ?? 'no host'} does not match ${pattern.host.text}` }
   }
@@ -135,6 +142,24 @@ function matchesPathPattern({ segments, isLoose }: PathPattern, request: Segment
   return matchesPath(segments, isLoose ? looseSegments(request.segments) : request.segments)
 }
 
+/** Some servers take these for the end of a segment, or decode them twice. */
+const AMBIGUOUS_IN_PATH = /;|%(?:2F|5C|3B|25)/
+
+/**
+ * The pattern that leaves the request out. Only a path in its plain spelling can be left out:
+ * `/admin/../assets/a` is below `/assets` for nginx, but below `/admin` for Express.
+ */
+function findException(
+  patterns: readonly Pattern[],
+  { facts }: SegmentedRequest,
+): Pattern | undefined {
+  const [path = ''] = (facts.path ?? '').split('?', 1)
+  if (path === '' || AMBIGUOUS_IN_PATH.test(path)) return undefined
+  const segments = pathSegments(path)
+  const found = patterns.find((pattern) => matchesPath(pattern.segments, segments))
+  return found !== undefined && canonicalPath(path, false) === path ? found : undefined
+}
+
 /** The host that matches, of those that proxies list. Without a pattern, the first. */
 function findHost(pattern: Pattern | undefined, hosts: string | undefined): string | undefined {
   if (pattern === undefined) return hosts?.split(',', 1)[0]
@@ -157,6 +182,8 @@ function isClientIn(networks: readonly Network[], ip: string | undefined): boole
 
 function matchesValue(expected: string, value: string): boolean {
   if (matchesText(expected, value)) return true
+  if (typeof value === 'string' && matchesText(foldSelector(expected), foldSelector(value)))
+    return true
   const network = expected.includes('/') ? parseNetwork(expected) : undefined
   return network !== undefined && isClientIn([network], value)
 }

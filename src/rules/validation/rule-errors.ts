@@ -115,9 +115,16 @@ const TEMPLATE_FIELDS = ['key', 'on_missing_key', 'tier', 'billing_day'] as cons
 
 function validateTemplates(path: Path, rule: Mapping): UnlocatedError[] {
   return TEMPLATE_FIELDS.flatMap((field): UnlocatedError[] => {
-    const text = rule[field]
+    const value = rule[field]
+    const isList = field === 'on_missing_key' && Array.isArray(value)
+    if (isList && (value.length !== 2 || isKeyAction(value[0]) || value[1] !== 'skip')) {
+      const message =
+        'on_missing_key: a list must have one template and then skip: write for example ["{cookie.sid}", skip]'
+      return [errorAt('malformed_value', [...path, field], 'value', message)]
+    }
+    const text = isList ? value[0] : value
     if (typeof text !== 'string' || text === '') return []
-    if (field === 'on_missing_key' && (text === 'deny' || text === 'skip')) return []
+    if (field === 'on_missing_key' && isKeyAction(text)) return []
     const template = parseKeyTemplate(text)
     const error: Mistake | undefined =
       typeof template === 'string'
@@ -127,6 +134,10 @@ function validateTemplates(path: Path, rule: Mapping): UnlocatedError[] {
     const { code, message } = error
     return [errorAt(code, [...path, field], 'value', `${field}: ${message}`)]
   })
+}
+
+function isKeyAction(value: unknown): boolean {
+  return value === 'deny' || value === 'skip'
 }
 
 function missingVariableError(

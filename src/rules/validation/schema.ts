@@ -15,6 +15,9 @@ import { limitsSchema, PER_REGION, RateTextSchema, RateValueSchema } from './lim
  */
 
 const METHOD_PATTERN = '^[A-Z][A-Z_-]*$'
+const PATH_PATTERN = '^/|^\\*\\*'
+/** Each costs a comparison for every request. */
+const EXCEPTED_PATHS_MAX = 256
 const TEXT_CHARACTERS_MAX = 1_024
 
 const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed', 'fair'], {
@@ -142,7 +145,25 @@ const MatchSchema = Type.Object(
           'a path such as /v1/**',
           '`*` matches any text within a segment, `**` any number of segments, including none. A `*` alone needs a segment that is not empty. Paths are compared without their query, with `%6c` as `l`, `//` as `/`, and `/./` and `/x/..` resolved.',
         ),
-        pattern: '^/|^\\*\\*',
+        pattern: PATH_PATTERN,
+      }),
+    ),
+    except_path: Type.Optional(
+      Type.Unsafe<string | string[]>({
+        type: ['string', 'array'],
+        title: 'a path such as /assets/**, or a list of them',
+        description:
+          'Paths that the rule leaves out, if the request spells them in exactly this way. Other spellings stay limited, because a router may take them for another path.',
+        pattern: PATH_PATTERN,
+        maxLength: TEXT_CHARACTERS_MAX,
+        minItems: 1,
+        maxItems: EXCEPTED_PATHS_MAX,
+        items: {
+          type: 'string',
+          title: 'a path such as /assets/**',
+          pattern: PATH_PATTERN,
+          maxLength: TEXT_CHARACTERS_MAX,
+        },
       }),
     ),
     host: Type.Optional(
@@ -174,13 +195,13 @@ const MatchSchema = Type.Object(
         type: 'object',
         title: 'a mapping of descriptors to values',
         description:
-          'Required values of descriptors. `*` matches any text, and a network such as 10.0.0.0/8 its addresses.',
+          'Required values of descriptors, without regard to case and to spaces at the ends. `*` matches any text, and a network such as 10.0.0.0/8 its addresses.',
         additionalProperties: { type: 'string', title: 'text' },
       }),
     ),
   },
   {
-    title: 'a mapping with method, path, host, ip, domain and descriptor',
+    title: 'a mapping with method, path, except_path, host, ip, domain and descriptor',
     description: 'The requests to which the rule applies. All conditions must hold.',
     additionalProperties: false,
   },
@@ -257,12 +278,20 @@ function ruleSchema<L extends TSchema>(limits: L) {
       loose_paths: Type.Optional(LoosePathsSchema),
       key: Type.Optional(KeyTemplateSchema),
       on_missing_key: Type.Optional(
-        Type.String({
-          title: 'deny, skip, or another template such as "{ip}"',
+        Type.Unsafe<string | string[]>({
+          type: ['string', 'array'],
+          title:
+            'deny, skip, another template such as "{ip}", or a template and skip, as in ["{cookie.sid}", skip]',
           description:
-            'What happens to requests without a value for the key. deny (the default): they are denied. skip: this rule ignores them. A template: it gives the key instead.',
+            'What happens to requests without a value for the key. deny (the default): they are denied. skip: this rule ignores them. A template: it gives the key instead. A request that lacks this key, too, is denied, unless skip follows the template in a list.',
           minLength: 1,
           maxLength: TEXT_CHARACTERS_MAX,
+          items: {
+            type: 'string',
+            title: 'a template or skip',
+            minLength: 1,
+            maxLength: TEXT_CHARACTERS_MAX,
+          },
           default: 'deny',
         }),
       ),

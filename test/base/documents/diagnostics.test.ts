@@ -332,12 +332,6 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': write "/users/*"',
   ],
   [
-    'match_doubtful',
-    rule(`${ONE}\n    key: "{ip}"\n    match: { method: PSOT }`),
-    `${AT}:6:22`,
-    ': write POST',
-  ],
-  [
     'descriptor_shadowed',
     envoyConfig('domain: a\ndescriptors: [{ key: k, value: a* }, { key: k, value: ab* }]'),
     `${join(folder, 'envoy.yaml')}:2:55`,

@@ -63,10 +63,10 @@ describe('the files of a configuration', () => {
     expect([await domainsOf(), await messages()]).toEqual([['a'], []])
   })
 
-  it('do not include a file with an ending after .yaml, and a warning says so', async () => {
+  it('must not have an ending after .yaml, because it is unclear whether they apply', async () => {
     write('a.yaml', domain('a'))
     write('b.yaml.txt', domain('b'))
-    expect(await domainsOf()).toEqual(['a'])
+    await expect(domainsOf()).rejects.toThrow()
     expect(await messages()).toEqual([
       expect.stringMatching(/^b\.yaml\.txt.* rename it to "b\.yaml".*\[file_skipped\]$/),
     ])
@@ -112,10 +112,10 @@ describe('the files of a configuration', () => {
 
   it('must have a name that says what they are', async () => {
     expect(await messages()).toEqual([])
-    write('limits.yaml.off', domain('a'))
+    write('limits.yaml.bak', domain('a'))
     expect(await messages()).toEqual([
       expect.stringContaining(
-        ' has no file with limits: "limits.yaml.off" needs a name such as limits.yaml, and a line such as "domain: shop" [',
+        ' has no file with limits: "limits.yaml.bak" needs a name such as limits.yaml, and a line such as "domain: shop" [',
       ),
     ])
   })
@@ -201,13 +201,13 @@ describe('an error in a configuration', () => {
   })
 })
 
-describe('a warning about a configuration', () => {
+describe('a message about a configuration', () => {
   it('names typographic quotes and invisible characters, except in metadata', async () => {
     const inner = `[{ key: a\u200bb, value: »pro«, ${LIMIT} }]`
     const lines = ['key: ‘plan’', 'value: “free"', 'metadata: { a: “b” }', `descriptors: ${inner}`]
     write('a.yaml', `domain: shop\ndescriptors:\n  - ${lines.join('\n    ')}\n`)
     expect(await messages()).toEqual([
-      'a.yaml:3:10 warning: key "‘plan’" has typographic quotes: write "plan" [odd_character]',
+      'a.yaml:3:10 key "‘plan’" has typographic quotes: write "plan" [odd_character]',
       expect.stringMatching(/^a.yaml:4:12 .* typographic quotes: write "free"/),
       expect.stringMatching(/^a.yaml:6:26 .* invisible character \(U\+200B\)/),
       expect.stringMatching(/^a.yaml:6:38 .* typographic quotes: write "pro"/),

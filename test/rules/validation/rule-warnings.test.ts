@@ -116,45 +116,6 @@ overrides: [{ rule: a, key: x, ${twice} }]\n`
   })
 })
 
-describe('the warning about a shadowed override', () => {
-  it.each([
-    [['key: "*a*"', 'key: "a*"']],
-    [['key: "a*"', 'key: "a**"']],
-    [['key: "*a*b*"', 'key: "a*b"']],
-    [['key: "*a*"', 'key: "*a", expires: 2027-01-01T00:00:00Z']],
-  ])('appears after a wider override: %j', (overrides) => {
-    expect(overridesOf(...overrides)).toEqual(['overrides.1.key override_shadowed'])
-  })
-
-  it.each([
-    [['key: "a*"', 'key: "*a*"']],
-    [['key: "*"', 'key: "a*"']],
-    [['key: "a*"', 'key: "*a"']],
-    [['key: "*a"', 'key: a']],
-    [['key: "*a*", expires: 2027-01-01T00:00:00Z', 'key: "a*"']],
-  ])('does not appear otherwise: %j', (overrides) => expect(overridesOf(...overrides)).toEqual([]))
-
-  it('appears only if no key uses the override', () => {
-    const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '*'), minLength: 1, maxLength: 4 })
-    const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 6 })
-    const patterns = fc.uniqueArray(pattern, { minLength: 2, maxLength: 6 })
-    fc.assert(
-      fc.property(patterns, fc.array(key, { maxLength: 50 }), (written, keys) => {
-        const list = written.map((one) => `{ rule: a, key: "${one}", limits: unlimited }`)
-        const rules = 'rules: [{ name: a, limits: [{ rate: 1/s }] }]'
-        const book = parseRules(`version: 1\n${rules}\noverrides: [${list}]\n`, 'f')
-        const shadowed = findWarnings(book.definition, NOW_MS).map(
-          ({ path }) => written[Number(path[1])],
-        )
-        for (const one of keys) {
-          const found = book.named('a', one, () => undefined, NOW_MS)?.override?.key
-          if (found !== undefined) expect(shadowed).not.toContain(found)
-        }
-      }),
-    )
-  })
-})
-
 describe('the warning about an unused tier', () => {
   const tiered = (tier: string, fallback: string) =>
     warningsOf(`tiers: { gold: { limits: unlimited }, free: { limits: unlimited } }

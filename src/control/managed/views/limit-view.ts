@@ -2,7 +2,7 @@ import type { EntryWrite } from '../../../../cluster/entries/entry.ts'
 import type { Stamp } from '../../../../crdt/stamp.ts'
 import { isTiered } from '../../../rules/definition.ts'
 import { writtenLimits } from '../../../rules/render-limit.ts'
-import { findCharacterWarnings } from '../../../rules/validation/character-warnings.ts'
+import { findCharacterErrors } from '../../../rules/validation/odd-characters.ts'
 import type { HistoryItem } from '../../store/entry-store.ts'
 import {
   isKeyEntry,
@@ -101,9 +101,7 @@ export function problemInRules(limits: ManagedLimits, entry: LimitEntry): string
 /** Why no check has the key of an entry: it has an invisible character, for example. */
 export function findKeyWarning(entry: LimitEntry): string | undefined {
   if (!isKeyEntry(entry)) return undefined
-  // A separate accent needs no warning, because the limits apply to both forms of the key.
-  const override = { ...entry, key: entry.key.normalize() }
-  return findCharacterWarnings({ rules: [], overrides: [override] })[0]?.message
+  return findCharacterErrors({ rules: [], overrides: [entry] })[0]?.message
 }
 
 /** Says if the rule is off or in shadow mode, so that its limits refuse nothing. */

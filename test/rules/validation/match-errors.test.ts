@@ -35,30 +35,33 @@ function matches(match: object, request: Partial<RequestFacts>): boolean {
 }
 
 it.each([
-  [{ path: '/files/*filepath' }, { path: '/files/my-filepath' }, 'write "/files/**"'],
-  [{ path: '/api/.*' }, { path: '/api/.env' }, 'write "/api/**"'],
-  [{ path: '/share$' }, { path: '/share$' }, 'write "/share"'],
-  [{ path: '/static**' }, { path: '/static-2' }, 'write "/static*/**"'],
-  [{ path: '/my files/**.js' }, { path: '/my%20files/a.js' }, 'write "/my files/**/*.js"'],
-  [{ path: '/v1/projects/-:search' }, { path: '/v1/projects/-:search' }, 'write "/v1/projects/-*"'],
-  [{ path: '/app;/login' }, { path: '/app;/login' }, 'write one rule for each path'],
-  [{ host: 'shop.example/login' }, { host: 'shop.example' }, 'host: shop.example and path: /login'],
-  [{ host: 'https://shop.example/a' }, { host: 'shop.example' }, 'host: shop.example and path: /a'],
-  [{ host: '*' }, { host: 'localhost' }, 'write "**"'],
-  [{ host: '**example.com' }, { host: 'example.com' }, 'put a dot beside the wildcard'],
-  [{ host: 'mün*.example' }, { host: 'xn--mnx-hoa.example' }, 'put a dot beside the wildcard'],
-  [{ method: 'UPDATE' }, { method: 'UPDATE' }, 'write [PUT, PATCH]'],
-  [{ method: 'GETT' }, { method: 'GETT' }, 'write GET'],
-  [{ method: ['GET', 'PSOT'] }, { method: 'GET' }, 'write POST'],
-])('%j matches %j, so it only gets a warning', (match, request, fix) => {
-  expect(matches(match, request)).toBe(true)
-  expect(problemsOf(match)).toEqual([expect.stringMatching(/^warning: .*\[match_doubtful\]$/)])
+  [{ path: '/files/*filepath' }, 'write "/files/**"'],
+  [{ path: '/api/.*' }, 'write "/api/**"'],
+  [{ path: '/share$' }, 'write "/share"'],
+  [{ path: '/static**' }, 'write "/static*/**"'],
+  [{ path: '/my files/**.js' }, 'write "/my files/**/*.js"'],
+  [{ path: '/v1/projects/-:search' }, 'write "/v1/projects/-*"'],
+  [{ path: '/app;/login' }, 'write one rule for each path'],
+  [{ except_path: ['/ws', '/assets/:file'] }, 'write "/assets/*"'],
+  [{ except_path: '/ws, /assets' }, 'write [/a, /b]'],
+  [{ host: 'shop.example/login' }, 'host: shop.example and path: /login'],
+  [{ host: 'https://shop.example/a' }, 'host: shop.example and path: /a'],
+  [{ host: '*' }, 'write "**"'],
+  [{ host: '**example.com' }, 'put a dot beside the wildcard'],
+  [{ host: 'mün*.example' }, 'put a dot beside the wildcard'],
+  [{ method: 'UPDATE' }, 'write [PUT, PATCH]'],
+  [{ method: 'GETT' }, 'write GET'],
+  [{ method: ['GET', 'PSOT'] }, 'write POST'],
+])('%j misses the intended requests, and is refused', (match, fix) => {
+  expect(problemsOf(match)).toEqual([expect.stringMatching(/^(?!warning).*\[never_matches\]$/)])
   expect(problemsOf(match)[0]).toContain(fix)
 })
 
 it.each([
   ['/emoji/%3Asmile', '/emoji/:smile'],
   ['/items/%7Ba1%7D', '/items/{a1}'],
+  ['/share%24', '/share$'],
+  ['/api/%2E*', '/api/.env'],
   ['/what%3F', '/what%3F'],
   ['/a%20/b', '/a%20/b'],
 ])('the path %s matches characters that are refused as they are', (path, requested) => {
@@ -160,7 +163,7 @@ describe('a host', () => {
 })
 
 describe('a method', () => {
-  it.each(['GET', 'ANY', 'ALL', 'PROPFIND', 'BAN'])('can be %s', (method) => {
+  it.each(['GET', 'ANY', 'ALL', 'PROPFIND', 'BAN', 'LIST', 'QUERY'])('can be %s', (method) => {
     expect(problemsOf({ method })).toEqual([])
   })
 })

@@ -3,41 +3,32 @@
 
 import { METHODS } from 'node:http'
 import { errorAt, type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { DIAGNOSTICS } from '../../base/documents/diagnostic-code.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
 import { canonicalHost } from '../matching/host-name.ts'
 import { isMapping } from './limit-errors.ts'
 
-/** Finds conditions that no real request meets, so that the rule limits nothing. Accepts any value. */
-export function findMatchErrors(path: Path, rule: unknown): UnlocatedError[] {
-  return findProblems(path, rule).filter(({ code }) => DIAGNOSTICS[code] === 'error')
-}
-
-/** Finds conditions that some requests can meet, but probably not the intended ones. */
-export function findMatchWarnings(path: Path, rule: unknown): UnlocatedError[] {
-  return findProblems(path, rule).filter(({ code }) => DIAGNOSTICS[code] === 'warning')
-}
-
-function findProblems(ofRule: Path, rule: unknown): UnlocatedError[] {
+/** Finds conditions that the intended requests do not meet, so that the rule misses them. Accepts any value. */
+export function findMatchErrors(ofRule: Path, rule: unknown): UnlocatedError[] {
   if (!isMapping(rule) || !isMapping(rule.match)) return []
   const path = [...ofRule, 'match']
-  const { method, path: pathText, host } = rule.match
+  const { method, path: pathText, except_path: exceptions, host } = rule.match
   return [
-    ...[method].flat().flatMap((name, item) => {
-      const place = Array.isArray(method) ? ['method', `${item}`] : ['method']
-      return typeof name === 'string' ? judgeMethod([...path, ...place], name) : []
-    }),
-    ...(typeof pathText === 'string' ? judgePath([...path, 'path'], pathText) : []),
-    ...(typeof host === 'string' ? judgeHost([...path, 'host'], host) : []),
+    ...judgeEach([...path, 'method'], method, judgeMethod),
+    ...judgeEach([...path, 'path'], pathText, judgePath),
+    ...judgeEach([...path, 'except_path'], exceptions, judgePath),
+    ...judgeEach([...path, 'host'], host, judgeHost),
   ]
+}
+
+/** Judges a text, or each text of a list. */
+function judgeEach(path: Path, value: unknown, judge: typeof judgePath): UnlocatedError[] {
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => judgeEach([...path, `${at}`], item, judge))
+  return typeof value === 'string' ? judge(path, value) : []
 }
 
 function neverMatches(path: Path, message: string): UnlocatedError[] {
   return [errorAt('never_matches', path, 'value', message)]
-}
-
-function doubtful(path: Path, message: string): UnlocatedError[] {
-  return [errorAt('match_doubtful', path, 'value', message)]
 }
 
 /** Words for actions that HTTP names differently. */
@@ -50,28 +41,20 @@ const METHOD_ALIASES: Readonly<Record<string, string>> = {
   DEL: 'DELETE',
 }
 
-/** Never an error, because servers may define their own methods. WebDAV has `UPDATE`. */
+/** Servers may define their own methods. These ones only resemble a typing error. */
+const OTHER_METHODS = ['ANY', 'ALL', 'LIST', 'QUERY', 'SCAN', 'TRACK']
+
 function judgeMethod(path: Path, name: string): UnlocatedError[] {
-  if (METHODS.includes(name) || name === 'ANY' || name === 'ALL') return []
+  if (METHODS.includes(name) || OTHER_METHODS.includes(name)) return []
   const correction = METHOD_ALIASES[name] ?? nearestWord(name, METHODS)
   if (correction === undefined) return []
-  return doubtful(path, `${quote(name)} is no usual method of HTTP: write ${correction}`)
+  return neverMatches(path, `${quote(name)} is no usual method of HTTP: write ${correction}`)
 }
 
-/**
- * Signs of a router, a regular expression or a list that a real path does not have. If one has, its
- * rule can write them percent-encoded. Other mistakes, such as `/static**` or `/share$`, can match.
- */
-const NOT_IN_PATHS = [
-  /\/:\w|\{[^{}]*\}|<[^<>]*>|\/\[+(?:\.\.\.)?\w+\]+(?:\/|$)/,
-  /\][+*]|\\[dwS.]|\(\.[*+]\)/,
-  /[|\s]\/|\s$|\([^()]*\|[^()]*\)/,
-]
-
 function judgePath(path: Path, text: string): UnlocatedError[] {
-  const report = NOT_IN_PATHS.some((form) => form.test(text)) ? neverMatches : doubtful
   if (hasAlternatives(text)) {
-    return report(path, `path ${quote(text)} is not a list: write one rule for each path`)
+    const fix = path.includes('except_path') ? 'write [/a, /b]' : 'write one rule for each path'
+    return neverMatches(path, `path ${quote(text)} is not a list: ${fix}`)
   }
   const correction = correctPath(text)
   const [withoutQuery = ''] = correction.split(/[?#]/, 1)
@@ -81,7 +64,7 @@ function judgePath(path: Path, text: string): UnlocatedError[] {
   }
   if (correction === text) return []
   const message = `path ${quote(text)} does not match what it seems to: write ${quote(correction)}`
-  return report(path, message)
+  return neverMatches(path, message)
 }
 
 const HOST_LABEL = /^[\w*-]+$/
@@ -101,12 +84,13 @@ function judgeHost(path: Path, text: string): UnlocatedError[] {
   const folder = text.replace(/^[a-z][a-z\d+.-]*:\/\//i, '').replace(/^[^/]*/, '')
   if (/[^/*]/.test(folder)) {
     const message = `host ${quote(text)} has a path, which is ignored: write host: ${name} and path: ${folder}`
-    return doubtful(path, message)
+    return neverMatches(path, message)
   }
-  if (name === '*') return doubtful(path, 'host "*" only matches names without a dot: write "**"')
+  if (name === '*')
+    return neverMatches(path, 'host "*" only matches names without a dot: write "**"')
   if (!labels.some((label) => MISPLACED_WILDCARD.test(label))) return []
   const message = `host ${quote(text)} does not match what it seems to: put a dot beside the wildcard, as in "**.example.com"`
-  return doubtful(path, message)
+  return neverMatches(path, message)
 }
 
 /**
