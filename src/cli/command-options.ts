@@ -36,7 +36,10 @@ const TLS = [
 /** For commands that ask a data server. */
 export const URL = [
   new Option('--url <address>', ADDRESS).default('http://127.0.0.1:8080'),
-  new Option('--token-file <file>', 'file with the access token for the data server'),
+  new Option(
+    '--token-file <file>',
+    'file with the access token for the data server (default: the token in WEIR_TOKEN)',
+  ),
   ...TLS,
 ] as const
 

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { ConnectionOptions } from 'node:tls'
 import { Agent, request } from 'undici'
+import { parseTokens } from '../base/options/bearer-token.ts'
 import { CommandError } from '../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../base/terminal/output.ts'
 import { printable } from '../base/terminal/printable.ts'
@@ -31,6 +32,8 @@ export interface NodeResponse {
 export interface AccessOptions {
   /** The first token in the file is sent. */
   readonly tokenFile?: string | undefined
+  /** Sent if there is no file. */
+  readonly token?: string | undefined
   /** The authority of the node's certificate, if it is not a well-known one. */
   readonly caFile?: string | undefined
   /** The certificate of the node itself. Only this one is accepted, whatever names it has. */
@@ -202,7 +205,7 @@ async function loadAccess(access: AccessOptions): Promise<LoadedAccess> {
       certFile && readPem('client certificate', certFile, 'CERTIFICATE'),
       keyFile && readPem('private key', keyFile, 'PRIVATE KEY'),
     ])
-    const [token] = tokens || []
+    const [token] = tokens || (access.token ? parseTokens(access.token, 'WEIR_TOKEN') : [])
     return {
       authorization: token === undefined ? {} : { authorization: `Bearer ${token.secret}` },
       ...(ca && { ca }),

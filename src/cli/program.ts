@@ -103,9 +103,10 @@ async function addServerOptions(program: Command): Promise<void> {
   const { OPTION_NAMES, OPTIONS, describeDefault } = await import('./server/options.ts')
   const serve = program.commands.find((command) => command.name() === 'serve')
   for (const name of OPTION_NAMES) {
-    const { placeholder, summary } = OPTIONS[name]
+    const { placeholder, summary, preset } = OPTIONS[name]
     const description = `${summary} (default: ${describeDefault(name)})`
-    serve?.addOption(new Option(`${flagName(name)} <${placeholder}>`, description))
+    const value = preset === undefined ? `<${placeholder}>` : `[${placeholder}]`
+    serve?.addOption(new Option(`${flagName(name)} ${value}`, description).preset(preset))
   }
 }
 
@@ -116,7 +117,7 @@ function valuesOf(command: Command): Record<string, unknown> {
   return { ...command.opts(), ...Object.fromEntries(values) }
 }
 
-/** The address and the files that follow from the variables of a node. */
+/** The address and the files that follow from the variables of a node, and the token of clients. */
 function ownNodeValues(
   command: Command,
   { options = [] }: CommandDefinition,
@@ -127,5 +128,9 @@ function ownNodeValues(
   const given = command.opts()
   const typed = command.getOptionValueSource(name) === 'default' ? undefined : given[name]
   const own = accessToOwnNode(name === 'url' ? 'listen' : 'admin', typed, given, variables)
-  return own === undefined ? {} : { ...own.access, [name]: own.address }
+  const token = name === 'url' && given.tokenFile === undefined && variables.WEIR_TOKEN?.trim()
+  return {
+    ...(own !== undefined && { ...own.access, [name]: own.address }),
+    ...(token && { token, tokenFile: undefined }),
+  }
 }

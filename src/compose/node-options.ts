@@ -34,10 +34,10 @@ export interface NodeOptions extends EnvoyOptions {
   readonly headers?: HeaderFamily
   /** Overrides the mode of all rules. Default: each rule has its own. */
   readonly mode?: WholeMode
-  /** Addresses and networks of proxies whose `X-Forwarded-For` is trusted. Default: loopback. */
+  /** Addresses and networks of proxies between the client and the proxy that asks. Default: loopback. */
   readonly trustedProxies?: readonly string[]
   /**
-   * The header in which trusted proxies give the client's address, such as `CF-Connecting-IP`.
+   * The header in which proxies give the client's address, such as `CF-Connecting-IP`.
    * Default: `X-Forwarded-For`, or `Forwarded` if that is missing.
    */
   readonly clientAddressHeader?: string
@@ -78,14 +78,19 @@ export interface NodeOptions extends EnvoyOptions {
   readonly logKeys?: KeyForm
   /** File with the tokens for the admin listener. Without it, it listens only on this machine. */
   readonly adminTokenFile?: string
-  /** File with the tokens for the paths under `/v1` of the data listener. Default: they need none. */
+  /**
+   * File with the tokens for all listeners for checks. Without it or client certificates, they listen
+   * only on this machine.
+   */
   readonly dataTokenFile?: string
+  /** Whether other machines may use the listeners for checks without credentials. Default: false. */
+  readonly openAccess?: boolean
   /**
    * The rule that counts the keys of Redis clients. It needs `limits_from_request: true`. Default: the
    * only rule that has it.
    */
   readonly redisRule?: string
-  /** File with the tokens for Redis clients. Default: they need none. */
+  /** File with the tokens for Redis clients. Default: `dataTokenFile`. */
   readonly redisTokenFile?: string
   /** PEM files of a certificate and its key. With them, TCP listeners use TLS. */
   readonly tls?: CertificateFiles
@@ -144,6 +149,7 @@ export const NODE_OPTIONS: OptionSpec<NodeOptions> = {
   logKeys: undefined,
   adminTokenFile: undefined,
   dataTokenFile: undefined,
+  openAccess: undefined,
   redisRule: undefined,
   redisTokenFile: undefined,
   tls: undefined,
@@ -162,6 +168,7 @@ export function assertNodeOptions(options: NodeOptions): void {
   const { name = 'weir', keysMax = KEYS_MAX, cluster = false, tenantKey } = options
   if (tenantKey !== undefined) assertTenantKey(tenantKey)
   assertNameAndKeysMax(name, keysMax)
+  assertOpenAccess(options)
   if (cluster !== false) {
     assertOptions('cluster', cluster, CLUSTER_OPTIONS)
     assertIgnoredEvidence(cluster)
@@ -169,6 +176,17 @@ export function assertNodeOptions(options: NodeOptions): void {
     assertPlaceAndCapacity(cluster)
   }
   assertLimitKeys(options.limitKeys, cluster !== false && cluster.secretFile !== undefined)
+}
+
+function assertOpenAccess({ openAccess = false, dataTokenFile }: NodeOptions): void {
+  // The text "false" of a variable must not open the node.
+  if (typeof openAccess !== 'boolean')
+    throw new Error('createNode: openAccess must be true or false')
+  if (openAccess && dataTokenFile !== undefined) {
+    throw new Error(
+      'createNode: openAccess admits every caller, and dataTokenFile only those with a token: remove one of the two',
+    )
+  }
 }
 
 function assertTenantKey(template: string): void {

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance } from 'fastify'
+import { BearerTokens } from '../base/options/bearer-token.ts'
 import { prepareValidation } from '../control/managed/entry-validation.ts'
 import type { EnvoySettings } from './envoy/settings.ts'
 import { buildAdminServer } from './http/admin-server.ts'
@@ -8,11 +9,16 @@ import { closeServer } from './http/draining.ts'
 import type { ProtocolDependencies, ProtocolServer } from './protocol-server.ts'
 import { type Certificate, TLS_LISTENERS, type TlsListener } from './server/auth/certificate.ts'
 import type { Credentials } from './server/auth/credentials.ts'
+import type { DataAccess } from './server/auth/data-auth.ts'
+import {
+  type AccessOptions,
+  type DataListener,
+  isExposed,
+  lacksCredentials,
+} from './server/auth/listener-access.ts'
 import { isLocalAddress, listen, parseListenAddress } from './server/listen-address.ts'
 
-export interface ListenersOptions extends DataServerOptions {
-  /** Default: all. */
-  readonly tlsListeners?: readonly TlsListener[]
+export interface ListenersOptions extends Omit<DataServerOptions, keyof DataAccess>, AccessOptions {
   /** The rule that counts the keys of Redis clients. Default: the only one that accepts limits. */
   readonly redisRule?: string | undefined
   readonly envoySettings: EnvoySettings
@@ -20,6 +26,10 @@ export interface ListenersOptions extends DataServerOptions {
 
 /** Time for load balancers to notice that this node is not ready. It still answers meanwhile. */
 const DRAIN_MS = 1_000
+
+const NOBODY: DataAccess = {
+  tokens: { current: () => new BearerTokens([]), onChange: () => undefined },
+}
 
 /** The node's servers: one for each address. */
 export class Listeners {
@@ -47,7 +57,7 @@ export class Listeners {
 
   /** Each method adds a server, and returns its URL when it listens. */
   listen(address: string): Promise<string> {
-    return this.#openForChecks(address, this.#listenData(address))
+    return this.#openForChecks('listen', address, () => this.#listenData(address))
   }
 
   listenAdmin(address: string): Promise<string> {
@@ -55,11 +65,11 @@ export class Listeners {
   }
 
   listenEnvoy(address: string): Promise<string> {
-    return this.#openForChecks(address, this.#listenEnvoy(address))
+    return this.#openForChecks('rls', address, () => this.#listenEnvoy(address))
   }
 
   listenEnvoyHttp(address: string): Promise<string> {
-    return this.#openForChecks(address, this.#listenEnvoyHttp(address))
+    return this.#openForChecks('rlsHttp', address, () => this.#listenEnvoyHttp(address))
   }
 
   listenEnvoyMetrics(address: string): Promise<string> {
@@ -67,7 +77,7 @@ export class Listeners {
   }
 
   listenRedis(address: string): Promise<string> {
-    return this.#openForChecks(address, this.#listenRedis(address))
+    return this.#openForChecks('redis', address, () => this.#listenRedis(address))
   }
 
   /** Whether checks can arrive, and only from this machine or pod. */
@@ -76,8 +86,17 @@ export class Listeners {
     return addresses.length > 0 && addresses.map(parseListenAddress).every(isLocalAddress)
   }
 
-  async #openForChecks(address: string, listening: Promise<string>): Promise<string> {
-    const url = await this.#dependencies.openings.add(listening)
+  async #openForChecks(
+    listener: DataListener,
+    address: string,
+    open: () => Promise<string>,
+  ): Promise<string> {
+    if (lacksCredentials(listener, address, this.#options)) {
+      throw new Error(
+        `listen address "${address}": other machines can reach it, and without credentials everyone could read and refund keys; set dataTokenFile, or listen on 127.0.0.1 or a Unix socket. If the network admits only your callers, set openAccess`,
+      )
+    }
+    const url = await this.#dependencies.openings.add(open())
     this.#addressesForChecks.push(address)
     return url
   }
@@ -113,7 +132,8 @@ export class Listeners {
   async #listenEnvoy(address: string): Promise<string> {
     const { openEnvoy } = await import('./envoy/open-envoy.ts')
     const certificate = this.#certificateFor('rls', address)
-    const server = openEnvoy(this.#dependencies, this.#options.envoySettings, certificate)
+    const access = this.#accessForGateways(certificate)
+    const server = openEnvoy(this.#dependencies, this.#options.envoySettings, certificate, access)
     return this.#listenWith(server, address)
   }
 
@@ -121,7 +141,14 @@ export class Listeners {
     const { openEnvoyHttp } = await import('./envoy/open-envoy.ts')
     const certificate = this.#certificateFor('listen', address)
     const { envoySettings, sharesDoors } = this.#options
-    const server = openEnvoyHttp(this.#dependencies, envoySettings, certificate, sharesDoors)
+    const access = isExposed('rlsHttp', address, this.#options) ? NOBODY : this.#access(certificate)
+    const server = openEnvoyHttp(
+      this.#dependencies,
+      envoySettings,
+      certificate,
+      access,
+      sharesDoors,
+    )
     return this.#listenWith(server, address)
   }
 
@@ -135,8 +162,14 @@ export class Listeners {
 
   async #listenRedis(address: string): Promise<string> {
     const { openRedis } = await import('./redis/open-redis.ts')
-    const options = { rule: this.#options.redisRule, tokens: () => this.#credentials.redisTokens }
-    const server = openRedis(this.#dependencies, options, this.#certificateFor('redis', address))
+    const certificate = this.#certificateFor('redis', address)
+    const { tokens: dataTokens } = this.#accessForGateways(certificate)
+    const tokens = () => this.#credentials.redisTokens ?? dataTokens?.current()
+    const server = openRedis(
+      this.#dependencies,
+      { rule: this.#options.redisRule, tokens },
+      certificate,
+    )
     return this.#listenWith(server, address)
   }
 
@@ -165,13 +198,23 @@ export class Listeners {
   }
 
   #buildDataServer(certificate: Certificate | undefined): FastifyInstance {
+    const options = { ...this.#options, ...this.#access(certificate), certificate }
+    return buildDataServer(this.#dependencies, options)
+  }
+
+  #access(certificate: Certificate | undefined): DataAccess {
     const credentials = this.#credentials
     const { dataTokens: first } = credentials
     const tokens = first && {
       current: () => credentials.dataTokens ?? first,
       onChange: (listener: () => void) => credentials.onTokensRenewed(listener),
     }
-    return buildDataServer(this.#dependencies, { ...this.#options, certificate, tokens })
+    return { tokens, isOpen: this.#options.openAccess || certificate?.requestCert }
+  }
+
+  /** Some gateways can show a certificate, but cannot send a token. */
+  #accessForGateways(certificate: Certificate | undefined): DataAccess {
+    return certificate?.requestCert ? { isOpen: true } : this.#access(certificate)
   }
 
   #buildAdminServer(certificate: Certificate | undefined): FastifyInstance {

@@ -3,6 +3,7 @@ import { type StartProblem, standInMetrics } from '../telemetry/metrics/start-me
 import { answer, type EndpointRequest, type HttpAnswer } from './envoy/server/http/endpoints.ts'
 import { Http1Server } from './envoy/server/http/http1-server.ts'
 import { answerProblem, answerStarted, json } from './envoy/server/http/node-endpoints.ts'
+import { isFromBrowser, isLocalName } from './server/auth/browsers.ts'
 import {
   type Certificate,
   type CertificateFiles,
@@ -68,7 +69,7 @@ export class StandIn {
     return new Http1Server(dependencies, certificate)
   }
 
-  async #answer({ path = '' }: EndpointRequest, isLocal: boolean): Promise<HttpAnswer> {
+  async #answer({ path = '', head }: EndpointRequest, isLocal: boolean): Promise<HttpAnswer> {
     switch (path.split('?')[0]) {
       case '/livez':
         return json(200, { live: true })
@@ -80,8 +81,10 @@ export class StandIn {
         return answer(200, this.#metrics.contentType, await this.#metrics.metrics())
       default: {
         const { cause, detail } = this.problem
-        // The detail quotes files, so other machines do not get it.
-        const text = isLocal ? detail : `the node cannot start (${cause}): its log says why`
+        // The detail quotes files, so other machines and web pages do not get it.
+        const isOperator =
+          isLocal && (!isFromBrowser(head.headers) || isLocalName(head.headers.host))
+        const text = isOperator ? detail : `the node cannot start (${cause}): its log says why`
         return answerProblem(problem('not_started', text.replaceAll('\n', ' ')))
       }
     }

@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { timingSafeEqual } from 'node:crypto'
 
 /** 32 hexadecimal characters are 128 bits, which cannot be guessed. */
 const TOKEN_CHARS_MIN = 32
@@ -61,13 +61,13 @@ export type TokenError = 'missing' | 'wrong'
 
 /** A set of valid tokens. */
 export class BearerTokens {
-  readonly #tokens: readonly { readonly digest: Buffer; readonly token: Token }[]
+  readonly #tokens: readonly { readonly padded: Buffer; readonly token: Token }[]
 
   /** A text is a token without a name. */
   constructor(tokens: readonly (Token | string)[]) {
     this.#tokens = tokens.map((one) => {
       const token = typeof one === 'string' ? { secret: one, name: '', isReadOnly: false } : one
-      return { digest: tokenDigest(token.secret), token }
+      return { padded: Buffer.from(pad(token.secret)), token }
     })
   }
 
@@ -77,18 +77,28 @@ export class BearerTokens {
     return this.find(authorization.replace(BEARER_PREFIX, '')) ?? 'wrong'
   }
 
-  includes(secret: string): boolean {
-    return this.find(secret) !== undefined
+  /** Whether this is a token that may change something. */
+  allowsChanges(secret: string): boolean {
+    return this.find(secret)?.isReadOnly === false
   }
 
-  /** Takes the same time for every input: the complete digests of all tokens are compared. */
+  /** The time says nothing about the tokens: all are compared in full, and with equal lengths. */
   find(secret: string): Token | undefined {
-    const digest = tokenDigest(secret)
-    const equal = this.#tokens.map((known) => timingSafeEqual(known.digest, digest))
-    return this.#tokens[equal.indexOf(true)]?.token
+    const given = pad(secret)
+    let found: Token | undefined
+    for (const { padded, token } of this.#tokens) {
+      if (timingSafeEqual(padded, given)) found ??= token
+    }
+    return found
   }
 }
 
-function tokenDigest(token: string): Buffer {
-  return createHash('sha256').update(token).digest()
+const LENGTH_BYTES = 4
+const PADDED = Buffer.alloc(LENGTH_BYTES + TOKEN_CHARS_MAX)
+
+/** The length of the text, the text, and zeros. The next call overwrites the result. */
+function pad(secret: string): Buffer {
+  PADDED.fill(0).writeUInt32LE(secret.length)
+  PADDED.write(secret, LENGTH_BYTES)
+  return PADDED
 }

@@ -39,7 +39,7 @@ async function runChecks(
   const reachable = reachableResult(admin)
   try {
     if (probe !== undefined) {
-      const probed = await probe(admin, access)
+      const probed = await probe(admin, { ...access, tokenFile: undefined })
       return { results: [reachable, probed], exit: probed.result === 'pass' ? 'ok' : 'unwell' }
     }
     const status = await fetchNodeStatus(admin, access)
@@ -73,12 +73,10 @@ async function probeReadiness(admin: string, access: AccessOptions): Promise<Doc
 /** Works also if the node's token file or certificate is missing. Without a certificate, it answers without TLS. */
 async function probeStart(admin: string, access: AccessOptions): Promise<DoctorResult> {
   const request = { method: 'GET', path: '/startupz' } as const
-  const { status } = await sendRequest(admin, request, { ...access, tokenFile: undefined }).catch(
-    (error) => {
-      if (!admin.startsWith('https:')) throw error
-      return sendRequest(admin.replace('https:', 'http:'), request)
-    },
-  )
+  const { status } = await sendRequest(admin, request, access).catch((error) => {
+    if (!admin.startsWith('https:')) throw error
+    return sendRequest(admin.replace('https:', 'http:'), request)
+  })
   if (status === 200) return { check: 'start', result: 'pass', detail: 'applications may start' }
   const mend = 'wait until the node is ready, or its --start-wait-ms are over'
   return { check: 'start', result: 'fail', detail: `/startupz answered ${status}`, mend }

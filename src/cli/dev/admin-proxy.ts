@@ -7,7 +7,7 @@ import {
   request as send,
 } from 'node:http'
 import { pipeline } from 'node:stream'
-import { isLocalName } from '../../protocols/server/auth/local-name.ts'
+import { isLocalName } from '../../protocols/server/auth/browsers.ts'
 import { type Problem, problem } from '../../protocols/server/problem.ts'
 import type { DevCluster } from './cluster.ts'
 import type { DemoControls } from './controls.ts'

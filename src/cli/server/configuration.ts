@@ -5,12 +5,19 @@ import {
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
 import { flagName, NONE, plainValue, variableName } from '../../base/options/option-text.ts'
+import { lacksCredentials } from '../../protocols/server/auth/listener-access.ts'
 import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
 import { expandHome } from '../expand-home.ts'
-import { workerConflicts } from '../workers/worker-options.ts'
+import { sharedAddresses, workerConflicts } from '../workers/worker-options.ts'
 import { type RawOption, readConfigFile } from './config-file.ts'
 import { OptionError } from './option-parsers.ts'
-import { OPTION_NAMES, OPTIONS, type OptionName, type ServerOptions } from './options.ts'
+import {
+  OPTION_NAMES,
+  OPTIONS,
+  type OptionName,
+  type ServerOptions,
+  tlsFilesOf,
+} from './options.ts'
 
 /**
  * The sources of options, in order of precedence. The `config` file and the defaults come after
@@ -135,6 +142,19 @@ function listenerConflicts(options: ServerOptions): PrintableError[] {
       `other machines can reach "${admin}", and without a token anyone could read and reset keys: create a token with "openssl rand -hex 32 > admin.token" and pass ${flagName('adminTokenFile')} admin.token, or listen on 127.0.0.1 or a Unix socket`,
     )
   }
+  const access = { ...options, tls: tlsFilesOf(options) }
+  for (const { option, address } of sharedAddresses(options)) {
+    if (!lacksCredentials(option, address, access)) continue
+    addProblem(
+      option,
+      'data_token_missing',
+      `other machines can reach "${address}", and without a token anyone could read and refund keys: create a token with "openssl rand -hex 32 > data.token" and pass ${flagName('dataTokenFile')} data.token (${variableName('dataTokenFile')}), or listen on 127.0.0.1 or a Unix socket. If the network admits only your callers, pass ${flagName('openAccess')} (${variableName('openAccess')}=true)`,
+    )
+  }
+  if (options.openAccess && options.dataTokenFile !== null) {
+    const message = `it admits every caller, and ${flagName('dataTokenFile')} only those with a token: remove one of the two options`
+    addProblem('openAccess', 'access_conflict', message)
+  }
   for (const [cert, key] of [
     ['tlsCert', 'tlsKey'],
     ['rlsConfigCert', 'rlsConfigKey'],
@@ -178,8 +198,8 @@ export function unknownVariables(variables: OptionSources['variables']): Printab
   return (
     Object.keys(variables)
       .filter((name) => name.startsWith('WEIR_') && !known.includes(name))
-      // Clients read this one, and often share their environment with a node.
-      .filter((name) => name !== 'WEIR_URL')
+      // Clients read these, and often share their environment with a node.
+      .filter((name) => name !== 'WEIR_URL' && name !== 'WEIR_TOKEN')
       .filter((name) => !isOfService(name, variables[name] ?? ''))
       .map((name) => {
         const nearest = nearestWord(name, known)

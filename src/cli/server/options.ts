@@ -65,6 +65,8 @@ interface ServerOption<Value> {
   readonly defaultText?: string
   /** Describes the default if its text is not clear enough. */
   readonly defaultDescription?: string
+  /** What the flag means without a value. Absent: it needs one. */
+  readonly preset?: string
 }
 
 const SERVER_URL = validatedBy(parseConfigServerUrl)
@@ -101,7 +103,14 @@ export const OPTIONS = defineOptions({
   },
   dataTokenFile: {
     ...FILE,
-    summary: 'file with the access tokens for checks over HTTP, one per line',
+    summary: 'file with the access tokens for checks in all protocols, one per line',
+  },
+  openAccess: {
+    parse: parseBoolean,
+    placeholder: 'true|false',
+    summary: 'whether other machines may check, refund and read keys without credentials',
+    defaultText: 'false',
+    preset: 'true',
   },
   rls: {
     parse: noneOr(LISTEN_ADDRESS),
@@ -132,6 +141,7 @@ export const OPTIONS = defineOptions({
   redisTokenFile: {
     ...FILE,
     summary: 'file with the access tokens for Redis clients, one per line',
+    defaultDescription: 'those for checks',
   },
   admin: {
     parse: LISTEN_ADDRESS,
@@ -353,13 +363,13 @@ export const OPTIONS = defineOptions({
   trustedProxies: {
     parse: listOf(validatedBy(readNetwork)),
     placeholder: 'networks',
-    summary: 'networks of proxies whose X-Forwarded-For is trusted, comma separated',
+    summary: 'networks of proxies between clients and the proxy that asks, comma separated',
     defaultText: LOOPBACK_NETWORKS.join(','),
   },
   clientAddressHeader: {
     parse: noneOr(identifier(128)),
     placeholder: 'name',
-    summary: "header in which trusted proxies give the client's address, such as CF-Connecting-IP",
+    summary: "header in which proxies give the client's address, such as CF-Connecting-IP",
     defaultDescription: 'X-Forwarded-For or Forwarded',
   },
   tenantKey: {

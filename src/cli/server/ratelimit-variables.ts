@@ -1,7 +1,10 @@
 import { join } from 'node:path'
-import { plainValue } from '../../base/options/option-text.ts'
+import { NONE, plainValue, variableName } from '../../base/options/option-text.ts'
 import { readFlag } from '../../protocols/envoy/setting-values.ts'
+import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
+import { expandHome } from '../expand-home.ts'
+import { readConfigFile } from './config-file.ts'
 
 /** Kubernetes still sends calls for some seconds after a pod was asked to end. */
 const DRAIN_MS = '10000'
@@ -46,9 +49,34 @@ export function translateVariables(variables: EnvironmentVariables): Environment
     }),
   }
   // An empty variable causes a warning, so only those of the operator stay.
-  return Object.fromEntries(
+  const set = Object.fromEntries(
     Object.entries(translated).filter(([name, value]) => value !== '' || variables[name] === ''),
   )
+  return onlyReplaces(set) ? { ...set, WEIR_OPEN_ACCESS: 'true' } : set
+}
+
+/**
+ * Gateways call envoyproxy/ratelimit without credentials. So its ports are open, unless the operator has
+ * said who may call, or has opened one of Weir's own listeners.
+ */
+function onlyReplaces(variables: EnvironmentVariables): boolean {
+  const path = plainValue(variables.WEIR_CONFIG ?? '')
+  const file = path === '' ? undefined : readConfigFile(expandHome(path)).options
+  const valuesOf = (name: string) => {
+    const text = plainValue(variables[variableName(name)] ?? '') || file?.get(name)?.text || NONE
+    return text === NONE ? [] : text.split(',')
+  }
+  const choices = ['openAccess', 'dataTokenFile', 'tlsClientCa'].flatMap(valuesOf)
+  return choices.length === 0 && ['listen', 'redis'].flatMap(valuesOf).every(isLocal)
+}
+
+/** An invalid address is reported with its option. */
+function isLocal(address: string): boolean {
+  try {
+    return isLocalAddress(parseListenAddress(address.trim()))
+  } catch {
+    return true
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
 import { NODE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { PrintableError } from '../../base/documents/diagnostic.ts'
 import { flagName } from '../../base/options/option-text.ts'
+import type { DataListener } from '../../protocols/server/auth/listener-access.ts'
 import { parseListenAddress } from '../../protocols/server/listen-address.ts'
 import type { OptionName, ServerOptions } from '../server/options.ts'
 
@@ -49,7 +50,7 @@ export function sharedAddresses({
   rls,
   rlsHttp,
   redis,
-}: ServerOptions): { readonly option: OptionName; readonly address: string }[] {
+}: ServerOptions): { readonly option: DataListener; readonly address: string }[] {
   return [
     ...listen.map((address) => ({ option: 'listen', address }) as const),
     ...(rls === null ? [] : [{ option: 'rls', address: rls } as const]),

@@ -1,5 +1,6 @@
 import type { ProtocolDependencies, ProtocolServer } from '../protocol-server.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
+import { type DataAccess, DataAuth } from '../server/auth/data-auth.ts'
 import { EnvoyLimits } from './envoy-limits.ts'
 import { Quotas } from './quotas/quotas.ts'
 import { warnOnce } from './quotas/unsupported.ts'
@@ -14,6 +15,7 @@ export function openEnvoy(
   dependencies: ProtocolDependencies,
   settings: EnvoySettings,
   certificate: Certificate | undefined,
+  access: DataAccess,
 ): ProtocolServer {
   const { checks, driver, status, metrics, shedding, quotaStreams } = dependencies
   const { draining, onInternalError, tracing, keyInsight, log } = dependencies
@@ -31,8 +33,9 @@ export function openEnvoy(
     maxMs: settings.GRPC_MAX_CONNECTION_AGE,
     graceMs: settings.GRPC_MAX_CONNECTION_AGE_GRACE,
   }
+  const auth = new DataAuth(access, metrics.rejectedRequests)
   return new RateLimitServer(
-    { service, quotas, connectionAge, isDraining, onInternalError, tracing, lateCallers },
+    { service, auth, quotas, connectionAge, isDraining, onInternalError, tracing, lateCallers },
     certificate,
   )
 }
@@ -45,13 +48,15 @@ export function openEnvoyHttp(
   dependencies: ProtocolDependencies,
   settings: EnvoySettings,
   certificate: Certificate | undefined,
+  access: DataAccess,
   isShared = false,
 ): ProtocolServer {
   const { draining, onInternalError, isServingEnvoy, log } = dependencies
   const service = new EnvoyLimits({ ...dependencies, settings })
   const endpoints = new NodeEndpoints({ ...dependencies, isShared }, log)
+  const auth = new DataAuth(access, dependencies.metrics.rejectedRequests)
   const answer = async (request: EndpointRequest) =>
-    endpoints.answer(request) ?? answerHttp(request, service, isServingEnvoy)
+    endpoints.answer(request) ?? answerHttp(request, service, isServingEnvoy, auth)
   const { lateCallers } = dependencies.shedding
   return new Http1Server(
     { answer, isDraining: () => draining.active, onInternalError, lateCallers },

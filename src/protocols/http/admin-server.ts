@@ -1,13 +1,14 @@
-import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import type { BearerTokens } from '../../base/options/bearer-token.ts'
 import { printable } from '../../base/terminal/printable.ts'
+import { isFromBrowser, isLocalName } from '../server/auth/browsers.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
-import { isLocalName } from '../server/auth/local-name.ts'
+import { unauthorized } from '../server/auth/data-auth.ts'
+import { arrivesLocally } from '../server/listen-address.ts'
 import { problem } from '../server/problem.ts'
 import { addScope } from './add-route.ts'
 import type { AdminServerDependencies } from './admin-dependencies.ts'
-import { requireBearerToken } from './auth/bearer-auth.ts'
+import { requireBearerToken, sendRefusal } from './auth/bearer-auth.ts'
 import { sendProblem } from './errors/send-problem.ts'
 import { buildHttpServer, type HttpServer } from './http-server.ts'
 import { addAdaptiveLimitRoutes } from './routes/control/adaptive-limits.ts'
@@ -71,7 +72,7 @@ export function buildAdminServer(
       app.register((guarded, _options, done) => {
         refuseForeignOrigins(guarded)
         escapeControlCharacters(guarded)
-        if (tokens === undefined) refuseRedirectedNames(guarded)
+        if (tokens === undefined) refuseStrangers(guarded)
         else requireBearerToken(guarded, { tokens, rejectedRequests })
         for (const addRoutes of GUARDED_ROUTES) addScope(guarded, addRoutes, dependencies)
         done()
@@ -134,25 +135,22 @@ const REDIRECTED_NAME = problem(
   'A browser has sent this request to a name that may have been redirected to this machine: open the page as "localhost", or start the node with --admin-token-file.',
 )
 
+const ONLY_LOCAL = unauthorized(
+  'missing',
+  'This node answers only its own machine: give it an adminTokenFile.',
+)
+
 /**
- * Prevents DNS rebinding: refuses requests of browsers whose host is not an address or `localhost`.
+ * Refuses other machines, because a program can open `node.admin` at any address.
+ *
+ * Also prevents DNS rebinding: refuses requests of browsers whose host is not an address or `localhost`.
  * The owner of a domain can point it to this machine after a page of that domain has loaded. The
  * page then counts as the node's own, and could read and change everything if no token is required.
  */
-function refuseRedirectedNames(app: FastifyInstance): void {
-  app.addHook('onRequest', async ({ headers }, reply) => {
+function refuseStrangers(app: FastifyInstance): void {
+  app.addHook('onRequest', async ({ headers, socket }, reply) => {
+    if (!arrivesLocally(socket)) return sendRefusal(reply, ONLY_LOCAL)
     const isRedirected = isFromBrowser(headers) && !isLocalName(headers.host)
     return isRedirected ? sendProblem(reply, REDIRECTED_NAME) : undefined
   })
-}
-
-/**
- * Without TLS, browsers send `Sec-Fetch` headers only to local names, and they send no `Origin`
- * when a page reads from its own server. But they always send `Accept-Language`. Programs do not,
- * except for Node's `fetch`, which also sends `Sec-Fetch-Mode`. A page cannot set that header.
- */
-function isFromBrowser(headers: IncomingHttpHeaders): boolean {
-  const { origin, 'sec-fetch-site': site, 'sec-fetch-mode': mode } = headers
-  const hasOnlyLanguages = headers['accept-language'] !== undefined && mode === undefined
-  return origin !== undefined || site !== undefined || hasOnlyLanguages
 }

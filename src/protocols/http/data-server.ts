@@ -5,7 +5,11 @@ import type { KeyInsight } from '../../insight/keys/key-insight.ts'
 import type { HeaderFamily } from '../../rules/definition.ts'
 import type { RequestOutcome, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
-import { createClientAddressReader } from '../server/auth/client-address.ts'
+import {
+  type ClientAddressReader,
+  createClientAddressReader,
+} from '../server/auth/client-address.ts'
+import { type Caller, type DataAccess, DataAuth } from '../server/auth/data-auth.ts'
 import {
   createProxyMatcher,
   LOOPBACK_NETWORKS,
@@ -14,7 +18,7 @@ import {
 import { sendAhead } from '../server/callers/half-closed-http.ts'
 import type { LateCallers } from '../server/callers/late-callers.ts'
 import { addScope } from './add-route.ts'
-import { type Caller, DataAuth, type DataTokens } from './auth/data-auth.ts'
+import { sendRefusal } from './auth/bearer-auth.ts'
 import { toProblem } from './errors/error-handler.ts'
 import { buildHttpServer, type HttpServer, type HttpServerDependencies } from './http-server.ts'
 import { RateLimitHeaders } from './rate-limit-headers.ts'
@@ -30,7 +34,8 @@ import { addUsageRoute } from './routes/check/usage.ts'
 import { addReportRoute } from './routes/control/adaptive-limits.ts'
 import { addStreamRoute, CheckStreams } from './stream/check-streams.ts'
 
-export interface DataServerOptions {
+/** `DataAccess` is about the paths under `/v1`. */
+export interface DataServerOptions extends DataAccess {
   /** Default `draft-11`. */
   readonly headers?: HeaderFamily | undefined
   /** Default: proxies on this machine. */
@@ -38,8 +43,6 @@ export interface DataServerOptions {
   /** The header in which trusted proxies give the client's address. Default: the standard ones. */
   readonly clientAddressHeader?: string | undefined
   readonly certificate?: Certificate | undefined
-  /** Tokens that grant access to the paths under `/v1`. Absent: no token is required. */
-  readonly tokens?: DataTokens | undefined
   /** Whether other processes listen on the same addresses. */
   readonly sharesDoors?: boolean | undefined
 }
@@ -62,9 +65,14 @@ export function buildDataServer(
   const clientAddress = createClientAddressReader({
     isTrustedProxy,
     header: options.clientAddressHeader?.toLowerCase(),
-    onUntrustedProxy: (address) => dependencies.metrics.rejectedRequests.noteProxy(address),
   })
-  const auth = options.tokens && new DataAuth(options.tokens, dependencies.metrics.rejectedRequests)
+  const auth = new DataAuth(options, dependencies.metrics.rejectedRequests)
+  // Tenants are identified before a request is accepted, and also for the routes of a program.
+  const tenantAddress: ClientAddressReader = (request) => {
+    const { remoteAddress } = request.socket
+    const mayCheck = request.url?.startsWith('/v1/') && auth.accepts(request.headers)
+    return mayCheck || isTrustedProxy(remoteAddress) ? clientAddress(request) : remoteAddress
+  }
   const { lateCallers } = shedding
   const proxyOptions = { checks, headers, clientAddress, auth, lateCallers }
   const heldRequests = new HeldRequests(status)
@@ -92,7 +100,7 @@ export function buildDataServer(
         keyRefusals: dependencies.keyInsight?.keyRefusals,
         keyAllotments: dependencies.keyAllotments,
       })
-      addCounted('client', addGateRoute, { checks, headers })
+      addCounted('either', addGateRoute, { checks, headers })
       addCounted('proxy', addForwardAuthRoutes, proxyOptions)
       addCounted('client', addAdjustmentRoutes, checks)
       addGuarded('client', addUsageRoute, checks)
@@ -110,27 +118,27 @@ export function buildDataServer(
     },
   )
   server.addHook('onReady', async () => openings.onDataServerReady())
-  shedding.addServer(server.server, clientAddress)
+  shedding.addServer(server.server, tenantAddress)
   lateCallers.addServer(server.server)
   return server
 }
 
 /**
- * Returns a function like `addScope`, whose routes require a token if the server has any.
+ * Returns a function like `addScope`, whose routes only accepted callers reach. Other bodies are not parsed.
  * `lateCallers`: for routes that count.
  */
-function guardedScopes(
-  app: FastifyInstance,
-  auth: DataAuth | undefined,
-  lateCallers?: LateCallers,
-) {
+function guardedScopes(app: FastifyInstance, auth: DataAuth, lateCallers?: LateCallers) {
   return <Options>(
     caller: Caller,
     add: (scope: FastifyInstance, options: Options) => void,
     options: Options,
   ): void => {
     const addWithGuard = (scope: FastifyInstance) => {
-      auth?.protect(scope, caller)
+      scope.addHook('onRequest', (request, reply, done) => {
+        const refusal = auth.refusalOf(request.raw, caller)
+        if (refusal === undefined) done()
+        else sendRefusal(reply, refusal)
+      })
       if (lateCallers !== undefined) dropAbandonedChecks(scope, lateCallers)
       add(scope, options)
     }

@@ -1,3 +1,4 @@
+import type { BearerTokens } from '../../base/options/bearer-token.ts'
 import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { TenantHash } from '../server/overload/tenant-usage.ts'
 import type {
@@ -29,11 +30,13 @@ export class Session {
   #transaction: Transaction | undefined
   readonly #address: string | undefined
   #tenant: TenantHash | undefined
+  /** The tokens at the time of the last command. */
+  #tokens: BearerTokens | undefined
 
   /** `address`: that of the client. A Unix socket has none. */
   constructor(id: number, context: SessionContext, address: string | undefined) {
     const isAuthenticated = context.tokens() === undefined
-    this.client = { id, version: 2, name: '', isAuthenticated, isEnding: false }
+    this.client = { id, version: 2, name: '', isAuthenticated, token: '', isEnding: false }
     this.#context = context
     this.#address = address
     this.#tenant = context.throttle.tenantOf('', address)
@@ -41,6 +44,11 @@ export class Session {
 
   /** Adds the reply to a command. That of a transaction has several parts. */
   execute(command: CommandParser, replies: RedisReply[]): void {
+    const tokens = this.#context.tokens()
+    if (tokens !== this.#tokens) {
+      this.#tokens = tokens
+      this.client.isAuthenticated &&= tokens?.allowsChanges(this.client.token) ?? true
+    }
     const runsChecks = this.client.isAuthenticated && this.#transaction === undefined
     if (!runsChecks || !command.isWord(0, THROTTLE)) {
       this.#executeNamed(command.bytes(0).toUpperCase(), command, replies)

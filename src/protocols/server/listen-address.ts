@@ -1,5 +1,5 @@
 import { chmod, lstat, unlink } from 'node:fs/promises'
-import { connect, createServer, isIPv4 } from 'node:net'
+import { connect, createServer, isIP, isIPv4 } from 'node:net'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import { openServer } from './open-server.ts'
 import { UNIX_SOCKET_MODE } from './resource-limits.ts'
@@ -42,7 +42,17 @@ export function parseListenAddress(text: string): ListenAddress {
  * unknown.
  */
 export function isLocalAddress(address: ListenAddress): boolean {
-  return address.type === 'unix' || address.host.startsWith('127.') || address.host === '::1'
+  return address.type === 'unix' || (isIP(address.host) > 0 && isLoopback(address.host))
+}
+
+/** Whether a connection has arrived at loopback, or at a Unix socket. */
+export function arrivesLocally(socket?: { readonly localAddress?: string | undefined }): boolean {
+  const address = socket?.localAddress
+  return address === undefined || isLoopback(address)
+}
+
+function isLoopback(ip: string): boolean {
+  return ip.startsWith('127.') || ip === '::1' || ip.startsWith('::ffff:127.')
 }
 
 /** Whether a server at `outer` also gets the connections to `inner`, as `:80` gets those to `10.0.0.1:80`. */

@@ -45,6 +45,7 @@ const DEFAULTS = {
   redisRule: null,
   redisTokenFile: null,
   dataTokenFile: null,
+  openAccess: false,
   admin: '127.0.0.1:9090',
   adminTokenFile: null,
   tlsCert: null,

@@ -126,7 +126,7 @@ test('the limits can come from a server, as those of Envoy Gateway', () => {
 })
 
 test("Weir's own API has an address for others only if an operator chooses a further one", () => {
-  expect(optionsOf({ WEIR_LISTEN: ':8082' }).listen).toEqual([':8082'])
+  expect(optionsOf({ WEIR_LISTEN: ':8082', WEIR_OPEN_ACCESS: 'true' }).listen).toEqual([':8082'])
   expect(optionsOf({ WEIR_LISTEN: ':8082', PORT: '8082' }).listen).toEqual(['127.0.0.1:0'])
 })
 

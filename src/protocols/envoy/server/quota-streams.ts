@@ -1,8 +1,9 @@
 import { isIPv6, type Socket } from 'node:net'
+import type { DataAuth } from '../../server/auth/data-auth.ts'
 import type { BucketAction, QuotaService, QuotaSession } from '../quota-protocol.ts'
 import { encodeBucketActions } from './codec/bucket-actions.ts'
 import { decodeUsageReport } from './codec/usage-report.ts'
-import { endMessages, sendError, startMessages } from './grpc/call.ts'
+import { endMessages, sendError, startMessages, tokenErrorOf } from './grpc/call.ts'
 import { packMessage, TRUNCATED } from './grpc/message.ts'
 import { MessageSplitter } from './grpc/message-splitter.ts'
 import type { GrpcError } from './grpc/status.ts'
@@ -32,15 +33,24 @@ const INTERNAL: GrpcError = { error: 'INTERNAL', message: 'the node failed to an
 /** The method `StreamRateLimitQuotas`. */
 export class QuotaStreams {
   readonly #service: QuotaService | undefined
+  readonly #auth: DataAuth | undefined
   readonly #onInternalError: (error: unknown) => void
   readonly #calls = new Set<QuotaCall>()
   /** Reports have no deadline, so they must not use the memory of other calls. */
   readonly #incomplete: IncompleteBodies = { bytes: 0 }
   #isClosed = false
 
-  constructor(service: QuotaService | undefined, onInternalError: (error: unknown) => void) {
+  constructor(
+    service: QuotaService | undefined,
+    auth: DataAuth | undefined,
+    onInternalError: (error: unknown) => void,
+  ) {
     this.#service = service
+    this.#auth = auth
     this.#onInternalError = onInternalError
+    auth?.tokens?.onChange(() => {
+      for (const call of [...this.#calls]) call.endIfUnauthorized(auth)
+    })
   }
 
   /** Takes over the stream if it calls this method. */
@@ -48,7 +58,9 @@ export class QuotaStreams {
     const { headers } = stream
     if (headers.get(':path') !== STREAM_QUOTAS) return
     if (!headers.get('content-type')?.startsWith('application/grpc')) return
-    if (this.#service === undefined) sendError(stream, UNIMPLEMENTED)
+    const tokenError = tokenErrorOf(stream, this.#auth)
+    if (tokenError !== undefined) sendError(stream, tokenError)
+    else if (this.#service === undefined) sendError(stream, UNIMPLEMENTED)
     else if (this.#isClosed) sendError(stream, CLOSING)
     else if (this.#calls.size >= QUOTA_STREAMS_MAX) sendError(stream, TOO_MANY)
     else {
@@ -124,6 +136,11 @@ class QuotaCall implements PartReader {
   end(error: GrpcError | undefined): void {
     if (this.#stream.unsentBytes > 0) this.#stream.reset('CANCEL')
     else endMessages(this.#stream, error)
+  }
+
+  endIfUnauthorized(auth: DataAuth): void {
+    const error = tokenErrorOf(this.#stream, auth)
+    if (error !== undefined) this.end(error)
   }
 
   #onMessage(message: Buffer): void {

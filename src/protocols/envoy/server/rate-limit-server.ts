@@ -2,6 +2,7 @@ import type { Server } from 'node:http'
 import type { ListenOptions, Socket } from 'node:net'
 import type { Tracing } from '../../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../../server/auth/certificate.ts'
+import type { DataAuth } from '../../server/auth/data-auth.ts'
 import type { LateCallers } from '../../server/callers/late-callers.ts'
 import { HEADERS_TIMEOUT_MS, SERVER_CLOSE_TIMEOUT_MS } from '../../server/resource-limits.ts'
 import type { RateLimitService } from '../protocol.ts'
@@ -15,6 +16,8 @@ import { StreamHandler } from './stream-handler.ts'
 
 export interface RateLimitServerDependencies {
   readonly service: RateLimitService
+  /** Absent: every caller is accepted. */
+  readonly auth?: DataAuth | undefined
   /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
   readonly quotas?: QuotaService | undefined
   /** Absent: connections of HTTP/2 stay open. */
@@ -43,15 +46,16 @@ export class RateLimitServer {
   constructor(dependencies: RateLimitServerDependencies, certificate: Certificate | undefined) {
     this.#dependencies = dependencies
     this.#health = new HealthChecks(this.#isServing)
-    const { service, quotas, onInternalError, tracing } = dependencies
+    const { service, auth, quotas, onInternalError, tracing } = dependencies
     const streams = new StreamHandler({
       service,
+      auth,
       health: this.#health,
       isServing: this.#isServing,
       onInternalError,
       tracing,
     })
-    this.#quotaStreams = new QuotaStreams(quotas, onInternalError)
+    this.#quotaStreams = new QuotaStreams(quotas, auth, onInternalError)
     this.#http2Connections = new Http2Connections(
       {
         onOpen: (stream, socket) => {
@@ -63,7 +67,7 @@ export class RateLimitServer {
       dependencies.connectionAge,
       dependencies.lateCallers,
     )
-    const answer = (request: EndpointRequest) => answerHttp(request, service, this.#isServing)
+    const answer = (request: EndpointRequest) => answerHttp(request, service, this.#isServing, auth)
     this.#http1 = new Http1Server({ ...dependencies, answer }, certificate, ['h2', 'http/1.1'])
     this.server = this.#http1.server
     this.#shareConnections(certificate === undefined ? 'connection' : 'secureConnection')

@@ -1,5 +1,6 @@
 import { PRIORITY_HEADER, type Priority, parsePriority } from '../../../rules/priority.ts'
 import type { RequestOutcome, Tracing } from '../../../telemetry/tracing/tracing.ts'
+import type { DataAuth } from '../../server/auth/data-auth.ts'
 import type {
   RateLimitError,
   RateLimitRequest,
@@ -8,7 +9,7 @@ import type {
 } from '../protocol.ts'
 import { decodeRequest } from './codec/request.ts'
 import { encodeResponse } from './codec/response.ts'
-import { sendError, sendMessage, takeMessage } from './grpc/call.ts'
+import { sendError, sendMessage, takeMessage, tokenErrorOf } from './grpc/call.ts'
 import { GRPC_STATUSES, type GrpcError } from './grpc/status.ts'
 import type { HealthChecks } from './health-checks.ts'
 import { answerHttp } from './http/endpoints.ts'
@@ -31,6 +32,8 @@ const INTERNAL: GrpcError = { error: 'INTERNAL', message: 'the node failed to an
 export interface StreamDependencies {
   readonly service: RateLimitService
   readonly health: HealthChecks
+  /** Absent: every caller is accepted. */
+  readonly auth?: DataAuth | undefined
   readonly isServing: () => boolean
   /** Called for every error that is a bug in this program. */
   readonly onInternalError: (error: unknown) => void
@@ -89,7 +92,7 @@ export class StreamHandler {
   }
 
   #shouldRateLimit(stream: Http2Stream): void {
-    const call = readCall(stream)
+    const call = tokenErrorOf(stream, this.#dependencies.auth) ?? readCall(stream)
     if ('error' in call) {
       sendError(stream, call)
       return
@@ -114,10 +117,11 @@ export class StreamHandler {
     const request = {
       method: headers.get(':method'),
       path: headers.get(':path'),
+      head: { headers: Object.fromEntries(headers) },
       body: [body.take()],
     }
-    const { service, isServing } = this.#dependencies
-    const answer = await answerHttp(request, service, isServing)
+    const { service, isServing, auth } = this.#dependencies
+    const answer = await answerHttp(request, service, isServing, auth)
     stream.start(encodeHeaders({ ':status': answer.status, ...answer.headers }))
     stream.write(Buffer.from(answer.body))
     stream.end()

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { BearerTokens, Token, TokenError } from '../../../base/options/bearer-token.ts'
+import type { BearerTokens, Token } from '../../../base/options/bearer-token.ts'
 import type { RejectedRequests } from '../../../telemetry/metrics/rejected-requests.ts'
+import { type Refusal, unauthorized } from '../../server/auth/data-auth.ts'
 import { problem } from '../../server/problem.ts'
 import { INVALID_TOKEN_DELAY_MS, INVALID_TOKENS_PENDING_MAX } from '../../server/resource-limits.ts'
 import { sendProblem } from '../errors/send-problem.ts'
@@ -12,15 +13,15 @@ export interface BearerAuthOptions {
   readonly rejectedRequests: Pick<RejectedRequests, 'countUnauthorized'>
 }
 
-const ERROR_DETAILS = {
-  missing:
+const REFUSALS = {
+  missing: unauthorized(
+    'missing',
     'This server requires a token: send the header "Authorization: Bearer <token>" (weir: --token-file).',
-  wrong: 'The token is not valid on this node: send one from its --admin-token-file.',
-} as const
-
-const CHALLENGES = {
-  missing: 'Bearer realm="weir"',
-  wrong: 'Bearer realm="weir", error="invalid_token"',
+  ),
+  wrong: unauthorized(
+    'wrong',
+    'The token is not valid on this node: send one from its --admin-token-file.',
+  ),
 } as const
 
 /**
@@ -42,7 +43,7 @@ export function requireBearerToken(
       return isAllowed ? undefined : sendProblem(reply, READ_ONLY_PROBLEM)
     }
     rejectedRequests.countUnauthorized(verification)
-    if (verification === 'missing') return sendUnauthorized(reply, verification)
+    if (verification === 'missing') return sendRefusal(reply, REFUSALS[verification])
     if (pendingCount >= INVALID_TOKENS_PENDING_MAX) {
       reply.hijack()
       request.raw.destroy()
@@ -51,7 +52,7 @@ export function requireBearerToken(
     pendingCount += 1
     await delay(INVALID_TOKEN_DELAY_MS)
     pendingCount -= 1
-    return sendUnauthorized(reply, verification)
+    return sendRefusal(reply, REFUSALS[verification])
   })
 }
 
@@ -75,13 +76,7 @@ export function isReadOnly(request: FastifyRequest): boolean {
   return TOKENS.get(request)?.isReadOnly ?? false
 }
 
-export function sendUnauthorized(
-  reply: FastifyReply,
-  reason: TokenError,
-  detail: string = ERROR_DETAILS[reason],
-): FastifyReply {
-  return sendProblem(
-    reply.header('www-authenticate', CHALLENGES[reason]),
-    problem('unauthorized', detail),
-  )
+export function sendRefusal(reply: FastifyReply, refusal: Refusal): FastifyReply {
+  if (refusal.challenge !== undefined) reply.header('www-authenticate', refusal.challenge)
+  return sendProblem(reply, refusal.problem)
 }

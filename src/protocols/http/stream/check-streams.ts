@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, Server } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClientAddressReader } from '../../server/auth/client-address.ts'
+import { type DataAuth, TOKEN_HEADER } from '../../server/auth/data-auth.ts'
 import type { Shedding } from '../../server/overload/shedding.ts'
 import { RequestHead } from '../../server/overload/tenant-key.ts'
 import { problem } from '../../server/problem.ts'
@@ -12,7 +13,6 @@ import {
   TENANT_CHECK_TIME,
 } from '../../server/resource-limits.ts'
 import { addRoute } from '../add-route.ts'
-import { type DataAuth, TOKEN_HEADER } from '../auth/data-auth.ts'
 import { type Draining, sendDrainingError } from '../draining.ts'
 import { sendProblem } from '../errors/send-problem.ts'
 import { CheckStream, type CheckStreamDependencies } from './check-stream.ts'
@@ -25,8 +25,7 @@ export interface CheckStreamsDependencies
   readonly shedding: Shedding
   readonly draining: Draining
   readonly clientAddress: ClientAddressReader
-  /** Undefined if the server requires no token. */
-  readonly auth: DataAuth | undefined
+  readonly auth: DataAuth
 }
 
 const SWITCHING = [
@@ -66,7 +65,7 @@ export class CheckStreams {
     dependencies.draining.onBegin(() => {
       for (const stream of this.#streams) stream.askToEnd()
     })
-    dependencies.auth?.tokens.onChange(() => {
+    dependencies.auth.tokens?.onChange(() => {
       for (const stream of this.#streams) this.#closeIfUnauthorized(stream)
     })
     app.server.on('drop', () => this.#makeRoom())
@@ -115,7 +114,7 @@ export class CheckStreams {
 
   #closeIfUnauthorized(stream: CheckStream): void {
     const { auth } = this.#dependencies
-    if (auth?.accepts(this.#tokenHeaders.get(stream) ?? {}) === false) stream.close()
+    if (!auth.accepts(this.#tokenHeaders.get(stream) ?? {})) stream.close()
   }
 
   /** Also cuts streams whose client sends no complete line, or reads no answers. */

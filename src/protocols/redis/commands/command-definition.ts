@@ -12,6 +12,8 @@ export interface ClientState {
   /** One character for each byte. */
   name: string
   isAuthenticated: boolean
+  /** The token with which it has authenticated. */
+  token: string
   /** Whether the connection ends after the replies to its commands. */
   isEnding: boolean
 }

@@ -173,15 +173,18 @@ function authenticate(
     if (username === 'default') return undefined
     // Some clients know this text and continue.
     return error(
-      'ERR AUTH called without any password configured for the default user: remove the password, or start the node with --redis-token-file',
+      'ERR AUTH called without any password configured for the default user: remove the password, or start the node with --data-token-file',
     )
   }
-  if (known.includes(token)) {
+  if (known.allowsChanges(token)) {
+    client.token = token
     client.isAuthenticated = true
     return undefined
   }
   countUnauthorized('wrong')
-  return error('WRONGPASS invalid token: send one from the --redis-token-file of the node')
+  return error(
+    'WRONGPASS invalid token: send one that is not read-only, from the --redis-token-file of the node, or else its --data-token-file',
+  )
 }
 
 function greet(client: ClientState, words: readonly string[], context: CommandContext): string {

@@ -6,11 +6,10 @@ import type { ProxyMatcher } from './trusted-proxies.ts'
 export type ClientAddressReader = (request: IncomingMessage) => string | undefined
 
 export interface ClientAddressOptions {
+  /** The proxies before the caller. */
   readonly isTrustedProxy: ProxyMatcher
-  /** The header in which trusted proxies give the client's address, in lower case. */
+  /** The header in which proxies give the client's address, in lower case. */
   readonly header?: string | undefined
-  /** Called with the address of a peer that sends such a header, but is not trusted. */
-  readonly onUntrustedProxy?: ((address: string) => void) | undefined
 }
 
 /**
@@ -20,21 +19,18 @@ export interface ClientAddressOptions {
  * Each proxy adds the address from which it received the request at the end of the header, so the
  * client is the last address that is not a trusted proxy. Everything before it comes from the
  * client.
+ *
+ * The caller itself is believed: it could also name any key.
  */
 export function createClientAddressReader({
   isTrustedProxy,
   header,
-  onUntrustedProxy,
 }: ClientAddressOptions): ClientAddressReader {
   const names = [header ?? [], 'x-forwarded-for', 'forwarded'].flat()
   return ({ socket, headers }) => {
     let address = socket.remoteAddress
     const name = names.find((one) => headers[one] !== undefined)
     if (name === undefined) return address
-    if (address !== undefined && !isTrustedProxy(address)) {
-      onUntrustedProxy?.(address)
-      return address
-    }
     // Neither addresses nor the parameter `for` contain a comma. Quotes are not interpreted, because
     // one that the client opens must not hide what proxies add.
     const elements = `${headers[name]}`.split(',')

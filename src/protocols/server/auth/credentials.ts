@@ -16,7 +16,7 @@ import { readTokens } from './token-file.ts'
 export interface CredentialFiles {
   /** Tokens that grant access to the admin server, one per line. */
   readonly adminToken?: string | undefined
-  /** Tokens that grant access to the data server, one per line. */
+  /** Tokens that grant access to the listeners for checks, one per line. */
   readonly dataToken?: string | undefined
   /** Tokens that grant access to the listener for Redis clients, one per line. */
   readonly redisToken?: string | undefined

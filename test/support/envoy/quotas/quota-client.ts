@@ -1,4 +1,10 @@
-import { ChannelCredentials, Client, type ClientDuplexStream, status } from '@grpc/grpc-js'
+import {
+  ChannelCredentials,
+  Client,
+  type ClientDuplexStream,
+  Metadata,
+  status,
+} from '@grpc/grpc-js'
 import type {
   BucketAction,
   BucketId,
@@ -29,12 +35,18 @@ export class QuotaClient {
   readonly #stream: ClientDuplexStream<Buffer, BucketAction[]>
 
   /** `address` is `host:port`, or a URL as `listen` returns it. */
-  constructor(address: string) {
+  constructor(address: string, headers: Readonly<Record<string, string>> = {}) {
     const target = address.replace(/^http:\/\//, '')
     const options = { 'grpc.use_local_subchannel_pool': 1 }
     this.#client = new Client(target, ChannelCredentials.createInsecure(), options)
     const serialize = (bytes: Buffer) => bytes
-    this.#stream = this.#client.makeBidiStreamRequest(STREAM_QUOTAS, serialize, decodeActions)
+    const metadata = Metadata.fromHttp2Headers(headers)
+    this.#stream = this.#client.makeBidiStreamRequest(
+      STREAM_QUOTAS,
+      serialize,
+      decodeActions,
+      metadata,
+    )
     this.#stream.on('data', (actions: BucketAction[]) => {
       this.messages++
       this.actions.push(...actions)

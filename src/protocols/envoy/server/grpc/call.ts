@@ -1,3 +1,4 @@
+import { type DataAuth, TOKEN_HEADER } from '../../../server/auth/data-auth.ts'
 import { encodeHeaders } from '../http2/hpack/encode-headers.ts'
 import type { Http2Stream } from '../http2/http2-stream.ts'
 import { MESSAGE_TIMEOUT_MS } from '../resource-limits.ts'
@@ -18,6 +19,18 @@ export const BODY_FAILURES = {
     message: `the message did not arrive in ${MESSAGE_TIMEOUT_MS} ms`,
   },
 } as const
+
+/** Undefined if the metadata of the call has a valid token, or needs none. */
+export function tokenErrorOf(
+  { headers }: Http2Stream,
+  auth: DataAuth | undefined,
+): GrpcError | undefined {
+  if (auth?.tokens === undefined) return undefined
+  const refusal = auth.refusalOfToken(headers.get(TOKEN_HEADER), headers.get('authorization'))
+  if (refusal === undefined) return undefined
+  const { status, detail: message } = refusal.problem
+  return { error: status === 401 ? 'UNAUTHENTICATED' : 'PERMISSION_DENIED', message }
+}
 
 /** Returns the only message of a call, or why there is none. */
 export function takeMessage({ bodyFailure, body, headers }: Http2Stream): Uint8Array | GrpcError {

@@ -1,4 +1,6 @@
 import { decodeBytes } from '../../../../base/byte-text.ts'
+import type { Head } from '../../../server/auth/browsers.ts'
+import type { DataAuth, Refusal } from '../../../server/auth/data-auth.ts'
 import type { DescriptorStatus, RateLimitResponse, RateLimitService } from '../../protocol.ts'
 import { MESSAGE_BYTES_MAX } from '../resource-limits.ts'
 import { JsonFormError, parseRequest } from './request-json.ts'
@@ -12,6 +14,7 @@ export interface HttpAnswer {
 export interface EndpointRequest {
   readonly method: string | undefined
   readonly path: string | undefined
+  readonly head: Head
   readonly body: AsyncIterable<Buffer> | Iterable<Buffer>
 }
 
@@ -28,19 +31,31 @@ const ERROR_STATUSES = {
  * `/healthcheck`.
  */
 export async function answerHttp(
-  { method, path = '', body }: EndpointRequest,
+  { method, path = '', head, body }: EndpointRequest,
   service: RateLimitService,
   isServing: () => boolean,
+  auth: DataAuth | undefined,
 ): Promise<HttpAnswer> {
   const [pathname] = path.split('?')
   if (pathname === '/healthcheck') return answerHealth(isServing())
   if (pathname !== '/json')
     return text(404, 'not found: the paths for gateways are /json and /healthcheck\n')
+  const refusal = auth?.refusalOf(head, 'client')
+  if (refusal !== undefined) return answerRefusal(refusal)
   if (method !== 'POST') return text(400, 'the method must be POST\n')
   const content = await readBody(body)
   if (content === undefined)
     return text(413, `the body is longer than ${MESSAGE_BYTES_MAX} bytes\n`)
   return answerJson(content, service)
+}
+
+function answerRefusal({ problem, challenge }: Refusal): HttpAnswer {
+  const { status, headers, body } = text(problem.status, `${problem.detail}\n`)
+  return {
+    status,
+    headers: { ...headers, ...(challenge && { 'www-authenticate': challenge }) },
+    body,
+  }
 }
 
 export function answerHealth(isServing: boolean): HttpAnswer {

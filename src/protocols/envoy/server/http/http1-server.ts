@@ -66,6 +66,7 @@ export class Http1Server {
       answer({
         method: request.method,
         path: request.url,
+        head: request,
         body: bodyOf(request, lateCallers),
       }).then(
         ({ status, headers, body }) => {

@@ -1,10 +1,11 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClientAddressReader } from '../../../server/auth/client-address.ts'
+import type { DataAuth } from '../../../server/auth/data-auth.ts'
 import { sendAhead } from '../../../server/callers/half-closed-http.ts'
 import type { LateCallers } from '../../../server/callers/late-callers.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
-import type { DataAuth } from '../../auth/data-auth.ts'
+import { sendRefusal } from '../../auth/bearer-auth.ts'
 import { validatorOf } from '../../client-validators.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { sendStatusResponse } from '../answers/status-response.ts'
@@ -82,13 +83,17 @@ export function respondToMalformedPath(
   request: FastifyRequest,
   reply: FastifyReply,
   options: ForwardAuthOptions & {
-    readonly auth: DataAuth | undefined
+    readonly auth: DataAuth
     readonly lateCallers: LateCallers
   },
 ): Promise<void> | undefined {
   if (!request.url.startsWith(`${EXT_AUTHZ_PATH}/`)) return undefined
   // No hook runs for such a request.
-  if (options.auth?.rejects(request, reply, 'proxy')) return Promise.resolve()
+  const refusal = options.auth.refusalOf(request.raw, 'proxy')
+  if (refusal !== undefined) {
+    sendRefusal(reply, refusal)
+    return Promise.resolve()
+  }
   const { socket } = request.raw
   const respond = () => sendExtAuthzResponse(request, reply, options)
   if (!options.lateCallers.isLate(socket)) return respond()
