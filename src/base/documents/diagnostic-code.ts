@@ -59,6 +59,8 @@ export const DIAGNOSTICS = {
   rules_missing: 'error',
   secret_missing: 'error',
   admin_token_missing: 'error',
+  data_token_missing: 'error',
+  access_conflict: 'error',
   tls_incomplete: 'error',
   seeds_without_peers: 'error',
   workers_without_peers: 'error',

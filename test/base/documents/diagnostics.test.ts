@@ -287,6 +287,13 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   ['rules_missing', options({ rules: 'none' }), '--rules:', ': pass --rules <file> or set'],
   ['secret_missing', options({ peerListen: '[::]:4001' }), '--peer-listen:', 'weir keygen --out'],
   ['admin_token_missing', options({ admin: '[::]:9090' }), '--admin:', 'openssl rand -hex 32'],
+  ['data_token_missing', options({ listen: ':8080' }), '--listen:', 'pass --open-access'],
+  [
+    'access_conflict',
+    options({ openAccess: 'true', dataTokenFile: 'data.token' }),
+    '--open-access:',
+    ': remove one',
+  ],
   ['tls_incomplete', options({ tlsCert: 'a.pem' }), '--tls-cert:', ': set both or neither'],
   [
     'tls_incomplete',
