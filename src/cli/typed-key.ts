@@ -1,21 +1,9 @@
 import { createHash } from 'node:crypto'
 import type { Terminal } from '../base/terminal/terminal.ts'
-import { addressKey, fittingKey } from '../sdk/client/keys.ts'
+import { fittingKey } from '../sdk/client/keys.ts'
 
-/** These commands count a key, as an application does. All others look for one that is counted. */
-const COUNTING_COMMANDS = ['check', 'gate']
-
-/**
- * The key that the clients send for what an operator has typed. An address stays as it is, because
- * rules with `{ip}` count it in that form.
- */
-export function readTypedKey(key: string, command: string, terminal: Terminal): string {
-  const ofMiddleware = COUNTING_COMMANDS.includes(command) ? undefined : addressKey(key)
-  if (ofMiddleware !== undefined) {
-    terminal.printError(
-      `weir: a middleware counts this address under another key. For its requests, use --key ${ofMiddleware}`,
-    )
-  }
+/** The key that the clients send for what an operator has typed. */
+export function readTypedKey(key: string, terminal: Terminal): string {
   // Node replaces such bytes in arguments before a program can read them.
   if (key.includes('\ufffd')) {
     terminal.printError(

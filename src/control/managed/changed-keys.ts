@@ -1,7 +1,7 @@
 import { isIPv4 } from 'node:net'
-import { canonicalKey } from '../../rules/book/override-table.ts'
 import type { OwnLimits } from '../../rules/book/rule-book.ts'
 import { countsTiersApart } from '../../rules/definition.ts'
+import { canonicalKey } from '../../rules/matching/key-template.ts'
 import type { EntryWrite } from '../store/entry-store.ts'
 import { isOfOneKey, parseEntry } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'

@@ -32,7 +32,8 @@ export function convertEntries(
     } else if (entry === undefined || !isKeyEntry(entry)) writes.push(write)
     else {
       const rule = rules.get(entry.rule) ?? { name: entry.rule }
-      writes.push({ ...write, id: ids.idOf(targetOf(entry), rule) })
+      const target = targetOf(entry)
+      writes.push({ ...write, id: ids.exactIdOf(target, rule) ?? ids.idOf(target, rule) })
     }
   }
   return { writes, lost }

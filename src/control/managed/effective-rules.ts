@@ -84,9 +84,15 @@ function tryChanges(
   const { definition: merged, shape } = result
   const { overrides } = file.definition
   const changedKeys = new Set(merged.overrides.map(keyId))
+  // Rules of an Envoy configuration have a property that their shape cannot express.
+  const exactRules = new Set(
+    file.definitions.flatMap((rule) => (rule.hasExactKeys ? rule.name : [])),
+  )
   const definition = {
     ...file.definition,
-    rules: merged.rules,
+    rules: merged.rules.map((rule) =>
+      exactRules.has(rule.name) ? { ...rule, hasExactKeys: true as const } : rule,
+    ),
     tiers: merged.tiers,
     overrides:
       changedKeys.size === 0

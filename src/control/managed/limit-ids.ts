@@ -1,5 +1,5 @@
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
-import { canonicalKey } from '../../rules/book/override-table.ts'
+import { canonicalKey, exactCanonicalKey } from '../../rules/matching/key-template.ts'
 import type { HashSecrets } from '../../runtime/cluster/hash-secrets.ts'
 import { SECRET_NAME_LENGTH } from '../store/log-format.ts'
 import { hashedId, type KeyedRule, type Target } from './limit-entry.ts'
@@ -26,6 +26,14 @@ export class LimitIds {
     if (key === undefined) return hashedId(kind, name, '')
     // Normalizes the key, because some editors save an accent as a separate character.
     return hashedId(this.#secret, kind, name, canonicalKey(rule, key).normalize())
+  }
+
+  /** The id of this one spelling of the key: see `StoredIds`. Undefined if it is that of `idOf`. */
+  exactIdOf({ kind, name, key }: Target, rule: KeyedRule): string | undefined {
+    if (key === undefined) return undefined
+    const exact = exactCanonicalKey(rule, key)
+    if (exact === canonicalKey(rule, key)) return undefined
+    return hashedId(this.#secret, kind, name, exact.normalize())
   }
 
   /** What is stored and shown of a key instead of its text. `id`: that of its limits. */

@@ -23,6 +23,7 @@ import {
   parseEntry,
 } from './limit-entry.ts'
 import type { LimitIds } from './limit-ids.ts'
+import { StoredIds } from './stored-ids.ts'
 
 /**
  * Matches most entries: one limit for a key without special characters. The index needs only the
@@ -44,6 +45,7 @@ export class LimitIndex {
   /** The ids of entries that are no limits, such as rollouts. */
   readonly others = new Set<string>()
   readonly grants: GrantIndex
+  readonly ids: StoredIds
   readonly #rules: ReadonlyMap<string, KeyedRule>
   readonly #compiled: CompiledLimits
   readonly #keys: StoredKeyLimits
@@ -54,12 +56,17 @@ export class LimitIndex {
   readonly form: string
 
   /** `book`: the rules that determine the form of the keys. */
-  constructor(book: RuleBook, store: Pick<EntryStore, 'get'>, ids: Pick<LimitIds, 'idOf'>) {
+  constructor(
+    book: RuleBook,
+    store: Pick<EntryStore, 'get'>,
+    ids: Pick<LimitIds, 'idOf' | 'exactIdOf'>,
+  ) {
     this.form = formOf(book)
     this.#rules = new Map(book.definitions.map((rule) => [rule.name, rule]))
     this.grants = new GrantIndex(ids, (name) => this.rule(name))
     this.#compiled = new CompiledLimits(defaultAlgorithm(book))
-    this.#keys = new StoredKeyLimits(store, ids, (entry) => this.#singleKeyLimit(entry))
+    this.ids = new StoredIds(store, ids)
+    this.#keys = new StoredKeyLimits(store, this.ids, (entry) => this.#singleKeyLimit(entry))
   }
 
   /** A rule that does not exist (yet) has keys in their plain form. */
@@ -91,7 +98,8 @@ export class LimitIndex {
 
   /** Call it for each new write of an entry. Returns whether the rules change. */
   set({ id, value }: EntryWrite): boolean {
-    this.#keys.onChange(id)
+    for (const one of this.ids.onWrite(id, value, (name) => this.rule(name)))
+      this.#keys.onChange(one)
     const hadChange = this.changes.delete(id)
     this.others.delete(id)
     const grant = parseGrant(value)
@@ -152,7 +160,7 @@ export class LimitIndex {
 }
 
 export function formOf(book: RuleBook): string {
-  const keys = book.definitions.map(({ name, key }) => [name, key?.text])
+  const keys = book.definitions.map(({ name, key }) => [name, key?.parts])
   return JSON.stringify([defaultAlgorithm(book), ...keys])
 }
 

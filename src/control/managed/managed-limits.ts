@@ -217,7 +217,8 @@ export class ManagedLimits implements RunTimeLimits {
   }
 
   idOf(target: Target): string {
-    return this.ids.idOf(target, this.rule(target.name))
+    // A hash does not show its visitor, so it must be that of the visitor.
+    return this.#index.ids.idOf(target, this.rule(target.name), !this.hashesKeys)
   }
 
   /** The value to store for an entry with this id. */

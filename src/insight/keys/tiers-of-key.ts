@@ -6,6 +6,7 @@ import type {
   RuleCheck,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { KeyUsage } from '../../rules/evaluation/usage.ts'
+import { secondKeyOf } from '../../runtime/checks/address-keys.ts'
 import type { Checks } from '../../runtime/checks/checks.ts'
 import { type ExplainableNode, explain, type TierOfKey } from './explanation.ts'
 import type { NoVerdict } from './no-verdict.ts'
@@ -30,6 +31,29 @@ export interface LimitsOfKey {
 
 /** The limit under which the store for express-rate-limit counts, in every release. */
 const STORE_HITS_MAX = 720_720_000
+
+/**
+ * Like `findLimitsOfKey`, for a key that an operator has written. An address has the key under which it is
+ * in use: middleware counts `192.0.2.3` as `192.0.2.3/32`.
+ */
+export async function findKeyInUse(
+  node: AskedNode,
+  check: ConfiguredCheck,
+): Promise<LimitsOfKey & { readonly key: string }> {
+  const second = secondKeyOf(node.status.book, 'reset', check)
+  const named = { ...(await findLimitsOfKey(node, check)), key: check.key }
+  if (second === undefined) return named
+  const hasUsage = async (found: typeof named) => {
+    const { rule, descriptor, limits = found.limits } = check
+    const question = { rule, keys: [found.key], descriptor, tier: found.tier, limits }
+    const read = await node.checks.usage({ ...question, includeBlocked: true })
+    const usage = 'code' in read ? [] : (read[0]?.usage ?? [])
+    return usage.some(({ used }) => used > 0) || Boolean(found.noVerdict?.use.length)
+  }
+  if (await hasUsage(named)) return named
+  const other = { ...(await findLimitsOfKey(node, { ...check, key: second })), key: second }
+  return (await hasUsage(other)) ? other : named
+}
 
 /** Finds the tier or the limits that a question leaves out, or says that they are not known. */
 export async function findLimitsOfKey(

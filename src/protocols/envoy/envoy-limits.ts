@@ -7,7 +7,7 @@ import {
   periodMsOf,
 } from '../../rules/envoy/descriptor-tree.ts'
 import { REQUEST_LIMITS_RULE } from '../../rules/envoy/windows.ts'
-import type { RuleCheck } from '../../rules/evaluation/rule-answer.ts'
+import type { ConfiguredCheck } from '../../rules/evaluation/rule-answer.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { factsFromDescriptors, type RequestFacts } from '../../rules/matching/request-facts.ts'
 import type { Priority } from '../../rules/priority.ts'
@@ -200,12 +200,12 @@ export class EnvoyLimits implements RateLimitService {
   }
 
   /** One refund for each rule that counts the descriptor. */
-  #refundsOf(facts: RequestFacts, hits: number): RuleCheck[] {
+  #refundsOf(facts: RequestFacts, hits: number): ConfiguredCheck[] {
     const { descriptor } = facts
     const { matched } = this.#driver.book.resolve(facts, this.#driver.timeMs())
-    return matched.map(({ rule, key }) => {
+    return matched.map(({ rule, key, exactKey }) => {
       const limits = rule.limitsFromRequest === undefined ? undefined : facts.limits
-      return { rule: rule.name, key, cost: hits, descriptor, limits }
+      return { rule: rule.name, key, exactKey, cost: hits, descriptor, limits }
     })
   }
 

@@ -53,6 +53,8 @@ function propertiesJson(
   for (const name of Object.keys(value).sort()) {
     // Nodes of all releases give a file the same version, and earlier ones know only that it blocks.
     if (name === 'zeroQuota') continue
+    // This follows from `descriptorLimits`.
+    if (name === 'hasExactKeys') continue
     const text = canonicalJson(value[name], known)
     if (text !== undefined) json += `${json === '' ? '' : ','}${JSON.stringify(name)}:${text}`
   }

@@ -8,8 +8,7 @@ import {
   type OverrideDefinition,
   type RuleDefinition,
 } from '../definition.ts'
-import { addressOfNetwork } from '../matching/ip-address.ts'
-import { expandText } from '../matching/key-template.ts'
+import { addressInKey, expandText } from '../matching/key-template.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
 import { type ConfirmGrants, limitsWithGrants } from './key-grants.ts'
 import {
@@ -25,6 +24,8 @@ import { isInForce, type KeyGroup } from './run-time-limits.ts'
 export interface Matched extends Counting {
   readonly rule: RuleDefinition
   readonly key: string
+  /** The request's own address or spelling of the path, if `key` stands for several. */
+  readonly exactKey?: string
   readonly tier?: string | undefined
   readonly override?: OverrideDefinition | undefined
   /** Only if the rule has `billing_day`: the text of the key's day, or empty if it has none. */
@@ -45,6 +46,8 @@ export interface KnownLimits {
   readonly configured?: LimitSet | null | undefined
   /** The tier, if it is known from an earlier check. */
   readonly tier?: string | undefined
+  /** See `ConfiguredCheck`. */
+  readonly exactKey?: string | undefined
   /** Whether the limits of the request are those of an earlier check, with its grants. */
   readonly includesGrants?: boolean | undefined
   /** Finds the limits that the key would have without its block. A blocked tier gives way to the default. */
@@ -71,8 +74,10 @@ export function findLimits(
   nowMs: number,
   ofRequest?: LimitSet,
   known: KnownLimits = NOTHING_KNOWN,
+  exactKey = known.exactKey,
 ): Matched {
-  const matched = limitsOfKey(entry, key, facts, nowMs, ofRequest, known)
+  const matched = limitsOfKey(entry, key, facts, nowMs, ofRequest, known, exactKey)
+  if (exactKey !== undefined) Object.assign(matched, { exactKey })
   const { name, billingDay: template } = entry.rule
   if (template !== undefined) {
     const given = expandText(template, name, facts, descriptorText)
@@ -122,18 +127,19 @@ function limitsOfKey(
   nowMs: number,
   ofRequest: LimitSet | undefined,
   { configured, tier, skipsBlocks }: KnownLimits,
+  exactKey: string | undefined,
 ): Matched {
   const { rule, runTimeKeys, overrides } = entry
-  // Middleware counts the address 192.0.2.3 as 192.0.2.3/32, and operators write it in both ways.
   const changed =
     runTimeKeys &&
-    (runTimeOverride(entry, key, nowMs, skipsBlocks) ??
-      runTimeOverride(entry, addressOfNetwork(key), nowMs, skipsBlocks))
+    (runTimeOverride(entry, exactKey, nowMs, skipsBlocks) ??
+      runTimeOverride(entry, key, nowMs, skipsBlocks) ??
+      runTimeOverride(entry, addressInKey(key), nowMs, skipsBlocks))
   if (changed !== undefined) {
     return createMatched(rule, key, individualCounting(rule, changed.limits), changed)
   }
   if (configured) return createMatched(rule, key, individualCounting(rule, configured))
-  const match = configured === null ? undefined : overrides?.find(key, nowMs)
+  const match = configured === null ? undefined : overrides?.find(key, nowMs, exactKey)
   if (match !== undefined && !(skipsBlocks && match.counting.isBlocked))
     return createMatched(rule, key, match.counting, match.override)
   if (ofRequest !== undefined) {

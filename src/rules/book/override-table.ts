@@ -1,6 +1,7 @@
 import type { Counting, OverrideDefinition, RuleDefinition } from '../definition.ts'
+import { CLIENT_PREFIX } from '../matching/ip-address.ts'
 import { parseNetwork } from '../matching/ip-network.ts'
-import { canonicalValue } from '../matching/key-template.ts'
+import { canonicalKey, exactCanonicalKey, FALLBACK_MARK } from '../matching/key-template.ts'
 import { type NetworkItem, NetworkTable } from '../matching/network-table.ts'
 import { literalText, matchesText } from '../matching/wildcard.ts'
 import { isInForce } from './run-time-limits.ts'
@@ -27,9 +28,11 @@ export class OverrideTable {
     const patterns: [pattern: string, entry: OverrideEntry][] = []
     for (const entry of entries) {
       const { key } = entry.override
-      for (const form of keysOf(rule, key)) {
+      const spellings = spellingsOf(rule, key)
+      for (const form of new Set([canonicalKey(rule, key), ...spellings])) {
         if (form.includes('*')) patterns.push([form, entry])
-        else this.#exact.set(form, entry)
+        // `/Reports` does not replace the override that is written for `/reports`.
+        else if (spellings.includes(form) || !this.#exact.has(form)) this.#exact.set(form, entry)
       }
       const network = parseNetwork(key)
       if (network) networks.push({ network, isAddress: !key.includes('/'), value: entry })
@@ -39,31 +42,35 @@ export class OverrideTable {
     this.#hasOnlyExactKeys = networks.length + patterns.length === 0
   }
 
-  find(key: string, nowMs: number): OverrideEntry | undefined {
+  /** `exactKey`: see `Matched`. Of two overrides for one visitor, each address gets its own. */
+  find(key: string, nowMs: number, exactKey?: string): OverrideEntry | undefined {
+    const spelled = exactKey === undefined ? undefined : this.#exact.get(exactKey)
+    if (spelled !== undefined && isInForce(spelled, nowMs)) return spelled
     const exact = this.#exact.get(key)
     if (exact !== undefined && isInForce(exact, nowMs)) return exact
     if (this.#hasOnlyExactKeys) return undefined
     const accepts = (entry: OverrideEntry) => isInForce(entry, nowMs)
-    const network = this.#networks.isEmpty ? undefined : parseNetwork(key)
-    return (network && this.#networks.find(network, accepts)) ?? this.#patterns.find(key, accepts)
+    return this.#findNetwork(key, accepts, exactKey) ?? this.#patterns.find(key, accepts, exactKey)
+  }
+
+  #findNetwork(key: string, accepts: (entry: OverrideEntry) => boolean, exactKey?: string) {
+    if (this.#networks.isEmpty) return undefined
+    const find = (text: string) => {
+      const network = parseNetwork(
+        text.startsWith(FALLBACK_MARK) ? text.slice(FALLBACK_MARK.length) : text,
+      )
+      return network && this.#networks.find(network, accepts)
+    }
+    const ofAddress = exactKey === undefined ? undefined : find(exactKey)
+    const bits = ofAddress && parseNetwork(ofAddress.override.key)?.bits
+    return bits !== undefined && bits > CLIENT_PREFIX.v6 ? ofAddress : (find(key) ?? ofAddress)
   }
 }
 
-/**
- * The key as it is written, and as requests have it: `Shop.Example` is `shop.example`. Some editors
- * save accents as separate characters.
- */
-function keysOf(rule: RuleDefinition, key: string): Iterable<string> {
-  const canonical = canonicalKey(rule, key)
-  if (canonical === key && !NOT_ASCII.test(key)) return [key]
-  return new Set([canonical, key.normalize(), key])
-}
-
-/** The key as requests have it, if the rule counts by a single value. Otherwise as it is written. */
-export function canonicalKey({ key: template }: Pick<RuleDefinition, 'key'>, key: string): string {
-  const [variable, ...rest] = template?.parts ?? []
-  const isPlain = typeof variable === 'object' && rest.length === 0
-  return (isPlain ? canonicalValue(variable, key) : undefined) ?? key
+/** The key as it is written, and as requests spell it. Some editors save accents as separate characters. */
+function spellingsOf(rule: RuleDefinition, key: string): readonly string[] {
+  const exact = exactCanonicalKey(rule, key)
+  return exact === key && !NOT_ASCII.test(key) ? [key] : [exact, key.normalize(), key]
 }
 
 /** Whether the key of an override stands for many keys. */
@@ -101,8 +108,18 @@ export class PatternTable<Value> {
     this.#prefixLengths = [...new Set([...this.#byPrefix.keys()].map(({ length }) => length))]
   }
 
-  find(key: string, accepts: (value: Value) => boolean): Value | undefined {
-    let best: PatternItem<Value> | undefined
+  /** With `otherKey`, a pattern may match either of them. */
+  find(key: string, accepts: (value: Value) => boolean, otherKey?: string): Value | undefined {
+    const best = this.#findBetter(key, accepts, undefined)
+    return (otherKey === undefined ? best : this.#findBetter(otherKey, accepts, best))?.value
+  }
+
+  #findBetter(
+    key: string,
+    accepts: (value: Value) => boolean,
+    known: PatternItem<Value> | undefined,
+  ) {
+    let best = known
     for (const length of this.#prefixLengths) {
       if (length > key.length) continue
       for (const item of this.#byPrefix.get(key.slice(0, length)) ?? []) {
@@ -112,6 +129,6 @@ export class PatternTable<Value> {
         break
       }
     }
-    return best?.value
+    return best
   }
 }

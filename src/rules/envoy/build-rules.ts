@@ -1,4 +1,4 @@
-import { keyOfValues } from '../matching/key-template.ts'
+import { keyOfValues, PREFIX_AFTER_NAME } from '../matching/key-template.ts'
 import type { LimitsShape, OverrideShape, RuleShape, RulesShape } from '../validation/schema.ts'
 import { enterSharedRule } from './build-domain-rules.ts'
 import type { OpenLimit } from './build-tree.ts'
@@ -142,7 +142,8 @@ function limitsText(limit: OpenLimit | undefined): LimitsShape {
 
 /** Whether a rule can select descriptors with these keys: each is a name, and there is no `*`. */
 function canSelect(keys: readonly string[]): boolean {
-  return new Set(keys).size === keys.length && !keys.some((key) => /[{}]|\*$/.test(key))
+  const isName = (key: string) => !/[{}]|\*$/.test(key) && !PREFIX_AFTER_NAME.test(key)
+  return new Set(keys).size === keys.length && keys.every(isName)
 }
 
 function keyTemplate({ keys, sharedPatterns }: RuleGroup): string {

@@ -8,11 +8,16 @@ import type {
 export type CounterResult = Answer | Rejection
 export type BackendResult = CounterResult | Promise<CounterResult>
 
+export interface WithFormerKey extends BackendCheck {
+  /** See `former-keys.ts`. */
+  readonly formerKey?: string | undefined
+}
+
 /** Decides checks whose `rule` is the name of a counter. A node implements it. */
 export interface LimiterBackend {
-  check(request: BackendCheck): BackendResult
+  check(request: WithFormerKey): BackendResult
   /** With `after`, the adjustment and all later requests of its key wait for that result. */
-  adjust(action: CounterAdjustment, request: BackendCheck, after?: Promise<unknown>): BackendResult
+  adjust(action: CounterAdjustment, request: WithFormerKey, after?: Promise<unknown>): BackendResult
 }
 
 /**

@@ -1,11 +1,5 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
-import type {
-  Answer,
-  BackendCheck,
-  CheckRequest,
-  Receipt,
-  Rejection,
-} from '../../core/limiter/check.ts'
+import type { Answer, CheckRequest, Receipt, Rejection } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { Matched } from '../book/find-limits.ts'
 import type { Consequence } from '../definition.ts'
@@ -15,6 +9,7 @@ import {
   type CounterResult,
   type Flow,
   type LimiterBackend,
+  type WithFormerKey,
 } from './backend.ts'
 import { strictest } from './combined-answer.ts'
 
@@ -22,12 +17,12 @@ import { strictest } from './combined-answer.ts'
 export interface CountedCheck {
   readonly type: 'counted'
   readonly matched: Matched
-  readonly request: BackendCheck
+  readonly request: WithFormerKey
 }
 
 /** What one counter is asked for one key, and what it has answered. */
 export class Step {
-  readonly request: BackendCheck
+  readonly request: WithFormerKey
   /** Undefined until the counter has answered. */
   result: CounterResult | undefined
   /** Whether the step has taken tokens and not given them back. */
@@ -41,7 +36,7 @@ export class Step {
   /** When the step takes its tokens; see `StepOrder`. */
   round = 0
 
-  constructor(request: BackendCheck) {
+  constructor(request: WithFormerKey) {
     this.request = request
   }
 
@@ -110,12 +105,13 @@ export class StepRunner {
   }
 
   /** Asks one counter. An earlier question of the same check has used some of its `timeoutMs`. */
-  ask(request: BackendCheck, cost: number, maxWaitMs?: number, receipt?: Receipt): BackendResult {
-    const { rule, key, limits, priority, needsOwner, account } = request
+  ask(request: WithFormerKey, cost: number, maxWaitMs?: number, receipt?: Receipt): BackendResult {
+    const { rule, key, formerKey, limits, priority, needsOwner, account } = request
     const timeoutMs = request.timeoutMs && Math.max(1, request.timeoutMs - this.#ageMs)
     return this.backend.check({
       rule,
       key,
+      formerKey,
       cost,
       limits,
       timeoutMs,
@@ -172,8 +168,16 @@ export class StepRunner {
   undo(step: Step, ageMs = this.#ageMs): void {
     if (!step.holdsTokens) return
     step.holdsTokens = false
-    const { rule, key, cost, limits } = step.request
-    void this.backend.adjust('undo', { rule, key, cost, limits, ageMs, receipt: step.receipt })
+    const { rule, key, formerKey, cost, limits } = step.request
+    void this.backend.adjust('undo', {
+      rule,
+      key,
+      formerKey,
+      cost,
+      limits,
+      ageMs,
+      receipt: step.receipt,
+    })
     const answer = step.result as Answer
     const remaining = Math.min(answer.limit, answer.remaining + cost)
     step.result = Object.assign(
@@ -195,8 +199,8 @@ export class StepRunner {
   ): Flow<void> {
     const states = yield* allOf<CounterResult | undefined>(
       steps.map(({ request, exceedsBurst, result }) => {
-        const { rule, key, cost, limits, account } = request
-        const penalty = { rule, key, cost: Math.min(cost, COUNT_MAX), limits, account }
+        const { rule, key, formerKey, cost, limits, account } = request
+        const penalty = { rule, key, formerKey, cost: Math.min(cost, COUNT_MAX), limits, account }
         const state = this.backend.adjust('penalise', penalty)
         const { decidedBy, retryAfterMs, resetMs, limitIndex } = result as Answer
         const waitsForLastUse =

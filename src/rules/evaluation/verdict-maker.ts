@@ -244,7 +244,8 @@ export class VerdictMaker {
 
   #stepsOf(check: CountedCheck, maxWaitMs: number | undefined, hasOtherRules = false): RuleSteps {
     const { consequences, regionCounters } = this.#dependencies.book
-    const { rule, key, cost, limits, ageMs, timeoutMs, priority, account } = check.request
+    const { rule, key, formerKey, cost, limits, ageMs, timeoutMs, priority, account } =
+      check.request
     const consequence = consequences.get(rule)
     // A cached refusal may be older than a reset, and must not start a block. If a check has other rules
     // or may wait, the refusal before it may have been its own, which has drained nothing.
@@ -255,6 +256,7 @@ export class VerdictMaker {
     const own = {
       rule,
       key,
+      formerKey,
       cost,
       limits,
       ageMs,
@@ -267,7 +269,7 @@ export class VerdictMaker {
     const steps = [new Step(own)]
     const inRegion = regionCounters.get(rule)
     if (inRegion !== undefined)
-      steps.push(new Step({ rule: inRegion, key, cost, ageMs, timeoutMs, account }))
+      steps.push(new Step({ rule: inRegion, key, formerKey, cost, ageMs, timeoutMs, account }))
     return new RuleSteps(check, steps, consequence)
   }
 

@@ -1,18 +1,20 @@
 import { createHash } from 'node:crypto'
+import { isIP } from 'node:net'
 import { hasRawBytes } from '../../base/byte-text.ts'
 import { quote } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { canonicalHost } from './host-name.ts'
 import { canonicalMethod } from './http-method.ts'
-import { canonicalAddress, type PrefixLengths } from './ip-address.ts'
+import { canonicalAddress, mayBeIpv6, type PrefixLengths, visitorKey } from './ip-address.ts'
 import type { RequestFacts } from './request-facts.ts'
 import { canonicalPath } from './url-path.ts'
 
 /**
  * A text with variables, such as `{ip}:{header.x-api-key}`, that gives the key of a request.
  *
- * Different values always give different keys. With a single variable, the key is its plain value.
+ * Different values give different keys, except that an address counts as its visitor (`visitorKey`), and
+ * a loose path in one spelling. With a single variable, the key is its plain value.
  * With several, every value except the last is escaped: the character that follows it in the
  * template, and `%`, are percent-encoded, so the first such character always ends the value. A
  * colon separates adjacent variables.
@@ -32,16 +34,29 @@ export type Variable =
   | { readonly type: 'method' | 'host' | 'rule' }
   | { readonly type: 'path'; readonly isLoose?: true }
   | { readonly type: 'ip'; readonly prefix?: PrefixLengths }
-  | { readonly type: 'header' | 'query' | 'cookie' | 'descriptor'; readonly name: string }
+  | {
+      readonly type: 'header' | 'query' | 'cookie' | 'descriptor'
+      readonly name: string
+      readonly prefix?: PrefixLengths
+    }
+
+/** The properties of a rule that determine the form of its keys. */
+export interface KeyForm {
+  readonly key?: KeyTemplate
+  /** If true, each spelling of an address or path is a key of its own, as in envoyproxy/ratelimit. */
+  readonly hasExactKeys?: true
+}
 
 export type Expansion =
-  | { readonly type: 'key'; readonly key: string }
+  /** `exactKey`: the key with the request's own address and spelling of the path, if that differs. */
+  | { readonly type: 'key'; readonly key: string; readonly exactKey?: string }
   /** The variable without a value, as it is written in the template. */
   | { readonly type: 'missing'; readonly missing: string }
 
 const PLAIN_VARIABLES = ['method', 'path', 'host', 'ip', 'rule'] as const
 const NAMED_VARIABLES = ['header', 'query', 'cookie', 'descriptor'] as const
 const SEPARATOR = ':'
+export const FALLBACK_MARK = '~else:'
 /** Characters of percent-encoded text cannot mark the end of a value. */
 const AMBIGUOUS_SEPARATOR = /^[%0-9A-F]/
 /** Maximum number of variables in a template. Each costs a lookup in the request. */
@@ -88,7 +103,7 @@ export function hasVariables({ parts }: KeyTemplate): boolean {
 function parseVariable(text: string): Variable | string {
   const [, head = '', tail] = /^([^./]*)(?:([./].*))?$/s.exec(text) ?? []
   const name = tail?.slice(1) ?? ''
-  if (head === 'ip' && tail?.startsWith('/')) return parsePrefix(text, name)
+  if (head === 'ip' && tail?.startsWith('/')) return withPrefix({ type: 'ip' }, text, name)
   const plain = PLAIN_VARIABLES.find((type) => type === head)
   if (plain !== undefined) {
     if (tail !== undefined) return `variable ${quote(text)} takes no name: write {${plain}}`
@@ -109,20 +124,28 @@ function parseVariable(text: string): Variable | string {
   if (tail === undefined || name === '' || tail.startsWith('/')) {
     return `variable ${quote(text)} has no name: write for example {${named}.${named === 'header' ? 'x-api-key' : 'user'}}`
   }
-  return { type: named, name: named === 'header' ? name.toLowerCase() : name }
+  // The name of a header has no slash.
+  const slash = named === 'header' ? name.indexOf('/') : name.search(PREFIX_AFTER_NAME)
+  const plainName = slash < 0 ? name : name.slice(0, slash)
+  if (plainName === '') return parseVariable(named)
+  const variable = { type: named, name: named === 'header' ? plainName.toLowerCase() : plainName }
+  return slash < 0 ? variable : withPrefix(variable, text, name.slice(slash + 1))
 }
 
-function parsePrefix(text: string, lengths: string): Variable | string {
+/** Two lengths, or a usual one that lacks the other. Other slashes belong to the name, as in `api/2`. */
+export const PREFIX_AFTER_NAME = /\/(?:\d+ *, *\d+|16|24|32|48|56|64|128)$/
+
+function withPrefix(variable: Variable, text: string, lengths: string): Variable | string {
   const match = /^(\d{1,3}),(\d{1,3})$/.exec(lengths)
   if (match === null) {
-    return `variable ${quote(text)} needs a prefix length for IPv4 and one for IPv6: write {ip/24,64}`
+    return `variable ${quote(text)} needs a prefix length for IPv4 and one for IPv6: write {${variableText(variable)}/24,64}`
   }
   const prefix = { v4: Number(match[1]), v6: Number(match[2]) }
   if (prefix.v4 > 32)
     return `variable ${quote(text)}: an IPv4 prefix has at most 32 bits: shorten it`
   if (prefix.v6 > 128)
     return `variable ${quote(text)}: an IPv6 prefix has at most 128 bits: shorten it`
-  return { type: 'ip', prefix }
+  return Object.assign(variable, { prefix })
 }
 
 /**
@@ -137,9 +160,11 @@ export function expandText(
   toText?: (value: string) => string | undefined,
 ): Expansion {
   let key = ''
+  let exactKey: string | undefined
   for (const [index, part] of parts.entries()) {
     if (typeof part === 'string') {
       key += part
+      if (exactKey !== undefined) exactKey += part
       continue
     }
     const value = variableValue(part, rule, facts)
@@ -148,9 +173,12 @@ export function expandText(
     const needsEscape = typeof next === 'string' && index + 2 < parts.length
     let text = ''
     text += toText?.(value) ?? value
-    key += needsEscape ? escapeSeparator(text, next) : text
+    const counted = countedValue(part, text)
+    if (counted !== text) exactKey ??= key
+    if (exactKey !== undefined) exactKey += needsEscape ? escapeSeparator(text, next) : text
+    key += needsEscape ? escapeSeparator(counted, next) : counted
   }
-  return { type: 'key', key }
+  return exactKey === undefined ? { type: 'key', key } : { type: 'key', key, exactKey }
 }
 
 /**
@@ -164,7 +192,54 @@ export function expandKey(
 ): Expansion {
   const expansion = expandText(template, rule, facts)
   if (expansion.type === 'missing') return expansion
-  return { type: 'key', key: encodeKey(expansion.key, isFallback) }
+  const key = encodeKey(expansion.key, isFallback)
+  if (expansion.exactKey === undefined) return { type: 'key', key }
+  return { type: 'key', key, exactKey: encodeKey(expansion.exactKey, isFallback) }
+}
+
+/** The key under which a rule counts one that a check names. It differs only for IPv6 addresses. */
+export function countedKey(rule: KeyForm, key: string): string {
+  if (!mayBeIpv6(key) || rule.hasExactKeys) return key
+  const variable = onlyVariable(rule)
+  if (variable?.type === 'host') return key
+  return visitorKey(key, variable && 'prefix' in variable ? variable.prefix : undefined)
+}
+
+/** The key as requests have it, for one that an operator writes: `Shop.Example` is `shop.example`. */
+export function canonicalKey(rule: KeyForm, key: string): string {
+  const variable = onlyVariable(rule)
+  const counted = countedKey(rule, key)
+  const exact = variable && exactValue(variable, counted)
+  if (variable === undefined || exact === undefined) return counted
+  return rule.hasExactKeys ? exact : countedValue(variable, exact)
+}
+
+/** The same without the grouping of addresses and paths. */
+export function exactCanonicalKey(rule: KeyForm, key: string): string {
+  const variable = onlyVariable(rule)
+  return (variable && exactValue(variable, key)) ?? key
+}
+
+function onlyVariable({ key }: KeyForm): Variable | undefined {
+  const variable = key?.parts.length === 1 ? key.parts[0] : undefined
+  return typeof variable === 'object' ? variable : undefined
+}
+
+/**
+ * The address in a key that stands for one visitor, in another form than operators write it:
+ * `192.0.2.3` for `192.0.2.3/32` of the middleware, and for `~else:192.0.2.3`.
+ */
+export function addressInKey(key: string): string | undefined {
+  const start = key.startsWith(FALLBACK_MARK) ? FALLBACK_MARK.length : 0
+  const slash = key.indexOf('/')
+  if (start === 0 && slash < 0) return undefined
+  const address = key.slice(start, slash < 0 ? key.length : slash)
+  const version = isIP(address)
+  const length = slash < 0 ? undefined : key.slice(slash + 1)
+  if (version === 0 || length === undefined) return version === 0 ? undefined : address
+  return (version === 4 ? length === '32' : length === '64' || length === '128')
+    ? address
+    : undefined
 }
 
 /** The key that a template with a variable for each value gives, such as `{ip}:{descriptor.plan}`. */
@@ -183,44 +258,41 @@ export function keyOfBytes(text: string): string {
 }
 
 function variableValue(variable: Variable, rule: string, facts: RequestFacts): string | undefined {
-  switch (variable.type) {
-    case 'rule':
-      return rule
-    case 'header':
-      return facts.header(variable.name)
-    case 'query':
-      return facts.query(variable.name)
-    case 'cookie':
-      return facts.cookie(variable.name)
-    case 'descriptor':
-      return facts.descriptor(variable.name)
-    default: {
-      const value = facts[variable.type]
-      return value === undefined ? undefined : canonicalValue(variable, value)
-    }
-  }
+  if (variable.type === 'rule') return rule
+  const value = 'name' in variable ? facts[variable.type](variable.name) : facts[variable.type]
+  return value === undefined ? undefined : exactValue(variable, value)
 }
 
-/** The form of a value in keys. Undefined if it is not an address, but should be one. */
-export function canonicalValue(variable: Variable, value: string): string | undefined {
+/** One form for each value. Undefined if it is not an address, but should be one. */
+function exactValue(variable: Variable, value: string): string | undefined {
   switch (variable.type) {
+    case 'rule':
+      return value
     case 'method':
       return canonicalMethod(value)
     case 'path':
-      return canonicalPath(value, variable.isLoose)
+      return canonicalPath(value)
     case 'host':
       return canonicalHost(value)
     case 'ip':
       return canonicalAddress(value, variable.prefix)
     default:
-      return value
+      if (variable.prefix === undefined) return value
+      // Each proxy appends to a list, so a client can forge all addresses but the last.
+      return canonicalAddress(`${value}`.split(',').at(-1) ?? '', variable.prefix)
   }
 }
 
+/** The value that counts for an exact one. */
+function countedValue(variable: Variable, value: string): string {
+  if (variable.type === 'path') return variable.isLoose ? canonicalPath(value, true) : value
+  return variable.type === 'host' ? value : visitorKey(value)
+}
+
 export function variableText(variable: Variable): string {
-  if ('name' in variable) return `${variable.type}.${variable.name}`
-  if (variable.type !== 'ip' || variable.prefix === undefined) return variable.type
-  return `ip/${variable.prefix.v4},${variable.prefix.v6}`
+  const text = 'name' in variable ? `${variable.type}.${variable.name}` : variable.type
+  const prefix = 'prefix' in variable ? variable.prefix : undefined
+  return prefix === undefined ? text : `${text}/${prefix.v4},${prefix.v6}`
 }
 
 /** Percent-encodes `%` and the character that ends the value. */
@@ -240,7 +312,7 @@ const LONE_SURROGATE = /\p{Surrogate}/u
 
 function encodeKey(text: string, isFallback: boolean): string {
   if (text === '' && !isFallback) return '~empty'
-  const key = isFallback ? `~else:${text}` : text
+  const key = isFallback ? FALLBACK_MARK + text : text
   const isReserved = !isFallback && RESERVED_KEY.test(text)
   if (!isReserved && Buffer.byteLength(key) <= KEY_BYTES_MAX && !LONE_SURROGATE.test(key))
     return key

@@ -9,8 +9,11 @@ const URL_ORIGIN = /^[a-z][a-z0-9+.-]*:\/\/[^/?#]*/i
  * for `/login` with `//login`, `/x/../login`, `/%6cogin` or `http://host/login`.
  */
 export function pathSegments(path: string): readonly string[] {
-  const [beforeQuery = ''] = path.replace(URL_ORIGIN, '').split(/[?#]/, 1)
-  return normalizeSegments(beforeQuery.split('/'))
+  return normalizeSegments(withoutQuery(path).split('/'))
+}
+
+function withoutQuery(path: string): string {
+  return path.replace(URL_ORIGIN, '').split(/[?#]/, 1)[0] ?? ''
 }
 
 /**
@@ -29,13 +32,36 @@ export function looseSegments(segments: readonly string[]): readonly string[] {
   return segments.slice(0, end).map((segment) => segment.toLowerCase())
 }
 
+/** What some routers take for a slash: Flask and Django `%2F`, and `new URL` a backslash. */
+const SLASHES = /%2f|%5c|\\/gi
+/** Java servers ignore the parameters of each segment: `/x/..;/login;id=1` is `/login`. */
+const PARAMETERS = /(?:;|%3b)[^/]*/gi
+const DISPUTED = /[;\\]|%(?:2[ef]|3b|5c)|\/\.\.?(?:\/|$)/i
+
+/** The loose segments of a path, in each way in which a common router reads it. Most have only one. */
+export function looseReadings(path: string): readonly (readonly string[])[] {
+  const text = withoutQuery(path)
+  if (!DISPUTED.test(text)) return [looseSegments(normalizeSegments(text.split('/')))]
+  // Fastify 4 ignores all that follows a semicolon.
+  const texts = [text, text.replaceAll(SLASHES, '/')].flatMap((one) => {
+    return [one, one.replaceAll(PARAMETERS, ''), one.split(';', 1)[0] ?? '']
+  })
+  // Express resolves no dots: it serves `/files/../a` at `/files/*`.
+  const unresolved = ['', ...text.split('/').filter(Boolean).map(decodePercent)]
+  return [unresolved, ...texts.map((one) => normalizeSegments(one.split('/')))].map(looseSegments)
+}
+
 /**
- * Returns one text for each path, as browsers send it: `/%C3%9Cbersicht` for `/./Übersicht?page=2`.
+ * Returns one text for each path, as browsers send it: `/%C3%9Cbersicht` for `/./Übersicht?page=2`. If it
+ * is loose, paths that some router takes for one have one text.
  */
 export function canonicalPath(path: string, isLoose = false): string {
-  if (!isLoose && ALREADY_CANONICAL.test(path)) return path
-  const segments = pathSegments(path)
-  return (isLoose ? looseSegments(segments) : segments).map(encodeSegment).join('/')
+  if (ALREADY_CANONICAL.test(path) && !(isLoose && /[A-Z;]|.\/$/.test(path))) return path
+  if (!isLoose) return pathSegments(path).map(encodeSegment).join('/')
+  const plain = withoutQuery(path).replaceAll(SLASHES, '/').replaceAll(PARAMETERS, '')
+  return looseSegments(normalizeSegments(plain.split('/')))
+    .map(encodeSegment)
+    .join('/')
 }
 
 /** No empty or dotted segments, and nothing encoded. */

@@ -1,4 +1,5 @@
 import type { Adjustment } from '../../core/limiter/check.ts'
+import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { RuleCheck, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import { addressOfNetwork, countedNetwork } from '../../rules/matching/ip-address.ts'
 
@@ -6,10 +7,14 @@ import { addressOfNetwork, countedNetwork } from '../../rules/matching/ip-addres
  * Middleware counts the address `192.0.2.3` as `192.0.2.3/32`, and other programs count it as it is. So
  * an adjustment of an address changes both keys. Undefined if there is no second key.
  */
-export function secondKeyOf(action: Adjustment, { key, cost }: RuleCheck): string | undefined {
-  if (typeof key !== 'string') return undefined
-  if (action === 'reset') return countedNetwork(key) ?? addressOfNetwork(key)
-  return cost === 0 ? undefined : countedNetwork(key)
+export function secondKeyOf(
+  book: RuleBook,
+  action: Adjustment,
+  { rule, key, cost }: RuleCheck,
+): string | undefined {
+  if (typeof key !== 'string' || (cost === 0 && action !== 'reset')) return undefined
+  const second = countedNetwork(key) ?? (action === 'reset' ? addressOfNetwork(key) : undefined)
+  return second === book.countedKey(rule, key) ? undefined : second
 }
 
 /** The state of the key that has less room. Limits that were set for the named key have precedence. */

@@ -39,7 +39,8 @@ export class LastLimits {
   }
 
   /** Undefined if the key has no counts under limits from requests, or an override replaces these. */
-  async find(rule: string, key: string): Promise<RequestedUse | undefined> {
+  async find(rule: string, named: string): Promise<RequestedUse | undefined> {
+    const key = this.#driver.book.countedKey(rule, named)
     const { own } = this.#countsOf(rule, key)?.tables ?? {}
     if (own === undefined) return undefined
     const { membership, regions } = this.#driver.core.replica

@@ -31,8 +31,9 @@ export class LastTiers {
   }
 
   /** Null if the owner knows no check. Undefined unless the key has tiers that count together. */
-  async find(rule: string, key: string): Promise<string | null | undefined> {
-    const { core } = this.#driver
+  async find(rule: string, named: string): Promise<string | null | undefined> {
+    const { book, core } = this.#driver
+    const key = book.countedKey(rule, named)
     const tiers = this.#countedTiers(rule, key)
     const hash = tiers.length === 0 ? undefined : core.limiter.rule(rule)?.hash(key)
     if (hash === undefined) return undefined

@@ -7,6 +7,7 @@ import type { LimitSet } from '../../rules/definition.ts'
 import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
+import { withFormerKeys } from '../../rules/evaluation/former-keys.ts'
 import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
 import {
   type AnswerReason,
@@ -25,6 +26,7 @@ import {
   type Verdict,
   VerdictMaker,
 } from '../../rules/evaluation/verdict-maker.ts'
+import { mayBeIpv6 } from '../../rules/matching/ip-address.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
@@ -75,6 +77,7 @@ export class RuleEvaluator {
   readonly book: RuleBook
   readonly verdicts: VerdictMaker
   readonly #backend: LimiterBackend
+  readonly #withFormerKeys: LimiterBackend
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
   readonly #isNodeRefused: () => boolean
@@ -83,8 +86,9 @@ export class RuleEvaluator {
 
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
+    this.#withFormerKeys = withFormerKeys(dependencies)
     this.book = book
-    this.verdicts = new VerdictMaker(dependencies)
+    this.verdicts = new VerdictMaker({ ...dependencies, backend: this.#withFormerKeys })
     this.#backend = backend
     this.#validateRequest = validate
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
@@ -113,7 +117,7 @@ export class RuleEvaluator {
   /** See `RunningNode.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
     const named = this.#adjustKey(action, check)
-    const key = secondKeyOf(action, check)
+    const key = secondKeyOf(this.book, action, check)
     if (key === undefined || (!(named instanceof Promise) && named.type === 'rejected'))
       return named
     const second = this.#adjustKey(action, { ...check, key })
@@ -154,7 +158,7 @@ export class RuleEvaluator {
 
   /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
-    if (!('rule' in input) || isJoint(input)) return undefined
+    if (!('rule' in input) || isJoint(input) || mayBeIpv6(input.key)) return undefined
     if (input.limits !== undefined || input.configured || input.usage) return undefined
     // The counter gets the check itself, in which a program may have any field.
     if ((input as CheckRequest).account !== undefined) return undefined
@@ -171,7 +175,7 @@ export class RuleEvaluator {
       this.verdicts.isSingleStep(only.request)
     ) {
       const { matched, request } = only
-      const result = this.#backend.check(request)
+      const result = this.#withFormerKeys.check(request)
       const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched)
       if (result instanceof Promise) return result.then(convert)
       // The verdict lets a rule in shadow mode allow a cost above its limit.
@@ -248,7 +252,8 @@ export class RuleEvaluator {
     if (wrongKey !== undefined) return wrongKey
     const limits = this.book.readLimits(rule, requestLimits)
     if (isRejection(limits)) return limits
-    const known = configured === undefined && check.tier === undefined ? undefined : check
+    const isKnown = configured !== undefined || (check.tier ?? check.exactKey) !== undefined
+    const known = isKnown ? check : undefined
     const matched = this.book.named(rule, key, descriptor, this.#nowMs(), limits, known)
     if (matched === undefined) return unknownRule(rule, this.book, this.#areRulesDiffering())
     const isRead = matched.isBlocked && options.usage === 'only' && options.includeBlocked
@@ -283,6 +288,7 @@ export class RuleEvaluator {
     const request = {
       rule: counter,
       key,
+      formerKey: matched.exactKey,
       cost: cost ?? rule.cost,
       limits,
       timeoutMs,

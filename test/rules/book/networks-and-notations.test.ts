@@ -101,27 +101,44 @@ describe('a condition', () => {
 })
 
 describe('loose paths', () => {
-  const loose = 'loose_paths: true, match: { path: /Login }, key: "{path}"'
+  it.each([
+    ...['/login', '/LOGIN', '/login/', '//Login/?a=1', '/%4Cogin', '/login%2F'],
+    ...['/login;x', '/login;x=1/', '/;x/login', '/x/..;/login', '/x\\..\\login'],
+  ])('are the default: a rule for /Login counts %s as /login', (path) => {
+    expect(keysOf('match: { path: /Login }, key: "{path}"', { path })).toEqual(['/login'])
+  })
 
-  it.each(['/login', '/LOGIN', '/login/', '//Login/?a=1'])('match %s', (path) => {
-    expect(keysOf(loose, { path })).toEqual(['/login'])
+  it.each([
+    ['/login', '/login;x/y'],
+    ['/api/login', '/api%2flogin'],
+    ['/api/login', '/api;v=2/login'],
+    ['/users/*', '/users/a%2Fb'],
+    ['/users/*', '/users/;x'],
+    ['/files/**', '/files/../a'],
+  ])('of a rule for %s include %s, which some router serves there', (pattern, path) => {
+    expect(keysOf(`match: { path: "${pattern}" }, key: "{rule}"`, { path })).toEqual(['r'])
+  })
+
+  it.each(['/logins', '/login/x', '/login.js', '/x;/y/login'])('do not include %s', (path) => {
+    expect(keysOf('match: { path: /login }, key: "{rule}"', { path })).toEqual([])
   })
 
   it.each([
     ...['/login', '/LOGIN', '/login/', '//login', '/login;x', '/login;x/y', '/login.json'],
     ...['/%6Cogin', '/./login', '/x/../login', '/login?x', '/login%2F', 'http://app.example/login'],
   ])('can include all that applications answer like /login: %s', (path) => {
-    const login = 'loose_paths: true, match: { path: /login*/** }, key: "{rule}"'
+    const login = 'match: { path: /login*/** }, key: "{rule}"'
     expect(keysOf(login, { path })).toHaveLength(1)
   })
 
-  it('are not the default, which `defaults` can change', () => {
-    expect(keysOf('match: { path: /login }, key: "{path}"', { path: '/login/' })).toEqual([])
+  it('can be turned off for a rule, or in `defaults`', () => {
+    const exact = 'loose_paths: false, match: { path: /login }, key: "{path}"'
+    expect(keysOf(exact, { path: '/login/' })).toEqual([])
     const book = parseRules(
-      'version: 1\ndefaults: { loose_paths: true }\nrules:\n' +
+      'version: 1\ndefaults: { loose_paths: false }\nrules:\n' +
         '  - { name: a, match: { path: / }, key: "{path}", limits: unlimited }\n' +
-        '  - { name: b, match: { path: /login/ }, key: "{path}", limits: unlimited }\n' +
-        '  - { name: c, match: { path: /login/ }, key: "{path}", limits: unlimited, loose_paths: false }\n',
+        '  - { name: b, match: { path: /login/ }, key: "{path}", limits: unlimited, loose_paths: true }\n' +
+        '  - { name: c, match: { path: /login/ }, key: "{path}", limits: unlimited }\n',
       'rules.yaml',
     )
     const matching = (path: string) =>

@@ -179,7 +179,7 @@ describe('a request', () => {
 
   it.each([
     [{ method: 'GET' }, 'method', 'GET is not POST'],
-    [{ path: '/login/' }, 'path', '/login/ does not match /login'],
+    [{ path: '/login/a' }, 'path', '/login/a does not match /login'],
     [{ host: 'example.com' }, 'host', 'example.com does not match *.example.com'],
     [{ ip: 'unknown' }, 'key_missing_skip', 'ip/24,64 is missing'],
   ])('with %j does not match, and the reason is given', (change, why, detail) => {
@@ -213,7 +213,7 @@ describe('a request', () => {
     expect(names(book.resolve(request({ ...login, path }), NOON).matched)).toEqual(['login'])
   })
 
-  it.each(['/Login', '/login/x', '/log%2fin', '/%', '', '/'])(
+  it.each(['/login/x', '/log%2fin', '/%', '', '/'])(
     'does not match a rule for another path: %s',
     (path) => {
       expect(names(book.resolve(request({ ...login, path }), NOON).matched)).toEqual([])

@@ -46,10 +46,10 @@ describe('a key', () => {
   })
 
   it.each([
-    ['2001:DB8:0:0:1:0:0:1', '2001:db8::1:0:0:1', '2001:db8::/64'],
+    ['2001:DB8:0:0:1:0:0:1', '2001:db8::/64', '2001:db8::/64'],
     ['::ffff:192.0.2.99', '192.0.2.99', '192.0.2.0/24'],
     ['192.0.2.99', '192.0.2.99', '192.0.2.0/24'],
-    ['fe80::1%eth0', 'fe80::1%eth0', 'fe80::/64'],
+    ['fe80::1%eth0', 'fe80::/64', 'fe80::/64'],
   ])('of the address %s does not depend on its notation', (ip, whole, network) => {
     expect(keyOf('{ip}', { ip })).toBe(whole)
     expect(keyOf('{ip/24,64}', { ip })).toBe(network)

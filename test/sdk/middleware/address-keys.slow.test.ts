@@ -15,7 +15,8 @@ const warnings = collectWarnings()
 
 async function start(address: string) {
   const node = await nodes.create({ rules: [{ name: rule, limits: [{ rate: '3/d' }] }] })
-  const client = openClient(await node.listen('127.0.0.1:0'))
+  const door = await node.listen('127.0.0.1:0')
+  const client = openClient(door)
   const admin = await node.listenAdmin('127.0.0.1:0')
   const app = express().set('trust proxy', 'loopback')
   app.use(rateLimit({ client, rule, key: (request) => request.ip }))
@@ -23,6 +24,19 @@ async function start(address: string) {
   return {
     client,
     send: (times: number) => statuses(url, times, { 'x-forwarded-for': address }),
+    explain: async (key: string) => {
+      const [, json = ''] = await outputOf(
+        'explain',
+        '--rule',
+        rule,
+        '--key',
+        key,
+        '--json',
+        '--url',
+        door,
+      )
+      return JSON.parse(json)
+    },
     weir: (...words: string[]) => outputOf(...words, '--rule', rule, '--admin', admin),
   }
 }
@@ -31,6 +45,7 @@ test.for([
   ['192.0.2.3', '192.0.2.3'],
   ['192.0.2.4', '192.0.2.4/32'],
   ['2001:db8:3::1', '2001:db8:3::/64'],
+  ['2001:db8::8', '2001:db8::8'],
 ] as const)('%s is blocked as %s', async ([address, key]) => {
   const app = await start(address)
   await app.weir('limits', 'block', '--key', key, '--reason', 'abuse')
@@ -56,6 +71,15 @@ test.for(['192.0.2.8', '2001:db8:8::1'])('%s is reset', async (key) => {
   await app.send(3)
   expect(`${await app.weir('reset', '--key', key)}`).not.toContain('nothing was counted')
   expect(await app.send(4)).toEqual([200, 200, 200, 429])
+})
+
+test.for(['192.0.2.7', '2001:db8:7::1'])('operators see the usage of %s', async (key) => {
+  const node = await start(key)
+  await node.send(2)
+  const explained = await node.explain(key)
+  expect(explained.explain.rules[0].limits[0].inUse).toBe(2)
+  const [, usage = ''] = await node.weir('usage', '--key', key, '--json')
+  expect(JSON.parse(usage).present.usage[0].used).toBe(2)
 })
 
 test('limits that are set for an IPv4 address apply', async () => {

@@ -84,7 +84,11 @@ export class GrantEditor {
     if ('code' in period) return period
     const { id, rule, key, amount } = request
     const ofKey = limits.hashesKeys
-      ? { key_hash: limits.ids.hashOf(limits.idOf(targetOfGrant(request))) }
+      ? {
+          key_hash: limits.ids.hashOf(
+            limits.ids.idOf(targetOfGrant(request), limits.rule(request.rule)),
+          ),
+        }
       : { key }
     const expires = new Date(period.endMs).toISOString()
     return {
@@ -104,9 +108,17 @@ export class GrantEditor {
       )
     if (grant.revoked) return { grant, warnings: [`${name} is revoked: ${fix}`] }
     const limits = this.#limits
-    const end = endOf(grant, entryIdOf(request, limits.rule(grant.rule), limits.ids), limits)
+    const end = endOf(grant, this.#entryIdOf(request), limits)
     const hasEnded = Date.parse(end) <= limits.nowMs()
     return { grant, warnings: hasEnded ? [`${name} ended at ${end}: ${fix}`] : [] }
+  }
+
+  /** A grant may be stored under another spelling of its key, like limits: see `StoredIds`. */
+  #entryIdOf(name: GrantName): string {
+    const { grants, ids } = this.#limits
+    const ofKey = name.key === undefined ? [] : grants.rules.get(name.rule)?.list(name.key)
+    const stored = ofKey?.find(({ grant }) => grant.id.normalize() === name.id.normalize())
+    return stored?.entryId ?? entryIdOf(name, this.#limits.rule(name.rule), ids)
   }
 
   /** `decide` is called again if another node changes the grant before the result is stored. */
@@ -115,8 +127,8 @@ export class GrantEditor {
     { author, reason = '', isDryRun, ...options }: EditOptions,
     decide: (known?: Grant) => NextGrant | RefusedGrant | Promise<NextGrant | RefusedGrant>,
   ): Promise<Result> {
-    const { store, edits, ids } = this.#limits
-    const id = entryIdOf(name, this.#limits.rule(name.rule), ids)
+    const { store, edits } = this.#limits
+    const id = this.#entryIdOf(name)
     return edits.run(id, async (): Promise<Result> => {
       if (!store.isComplete)
         return refusal(

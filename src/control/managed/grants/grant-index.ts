@@ -1,6 +1,6 @@
 import { sumOfGrants } from '../../../rules/book/key-grants.ts'
-import { canonicalKey } from '../../../rules/book/override-table.ts'
 import type { GrantedTokens, KeyGrants, TimedGrant } from '../../../rules/book/run-time-limits.ts'
+import { canonicalKey } from '../../../rules/matching/key-template.ts'
 import { BILLING_UNITS, isBillingUnit } from '../../../rules/values/billing-calendar.ts'
 import { DAY_MS } from '../../../rules/values/calendar-unit.ts'
 import type { KeyedRule } from '../limit-entry.ts'

@@ -55,6 +55,11 @@ export function targetOfGrant({ rule: name, key = '', key_hash }: Omit<GrantName
     : { kind: 'key', name, keyHash: key_hash }
 }
 
-export function entryIdOf(grant: GrantName, rule: KeyedRule, ids: Pick<LimitIds, 'idOf'>): string {
-  return hashedId('grant', ids.idOf(targetOfGrant(grant), rule), grant.id.normalize())
+export function entryIdOf(grant: GrantName, rule: KeyedRule, ids: LimitIds): string {
+  const target = targetOfGrant(grant)
+  return hashedId(
+    'grant',
+    ids.exactIdOf(target, rule) ?? ids.idOf(target, rule),
+    grant.id.normalize(),
+  )
 }

@@ -6,6 +6,7 @@ import {
   findDescriptorNode,
   findDomain,
 } from '../../../rules/envoy/descriptor-tree.ts'
+import { formerRequest } from '../../../rules/evaluation/former-keys.ts'
 import { prepareCheck } from '../descriptor-check.ts'
 import { factsOf } from '../envoy-limits.ts'
 import type { BucketId } from '../quota-protocol.ts'
@@ -47,11 +48,21 @@ export function findBucketLimits(
   const shadowed = matched.filter((one) => !isEnforced(one))
   if (missing.some(isEnforced) || enforced.some(({ isBlocked }) => isBlocked))
     return { limits: 'deny', matched, shadowed }
-  const keys = enforced.flatMap(({ rule: { name }, counter, key, limits }): CountedKey[] => {
+  const keys = enforced.flatMap((one): CountedKey[] => {
+    const {
+      rule: { name },
+      counter,
+      key,
+      exactKey,
+      limits,
+    } = one
     if (counter === undefined) return []
     const ofRegion = book.regionCounters.get(counter)
     const inRegion = ofRegion === undefined ? [] : [{ name, rule: ofRegion, key }]
-    return [{ name, rule: counter, key, limits }, ...inRegion]
+    return [{ name, rule: counter, key, limits }, ...inRegion].flatMap((counted) => {
+      const former = formerRequest(book, { ...counted, formerKey: exactKey, cost: 0 })
+      return former === undefined ? counted : [counted, { ...counted, key: former.key }]
+    })
   })
   return { limits: keys.length === 0 ? 'allow' : keys, matched, shadowed }
 }

@@ -6,7 +6,7 @@ import {
   type RuleExplanation,
 } from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
-import { findLimitsOfKey, type LimitsOfKey } from '../../../../insight/keys/tiers-of-key.ts'
+import { findKeyInUse, type LimitsOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import type { RuleAnswer, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks } from '../../../../runtime/checks/checks.ts'
 import type { Status } from '../../../../runtime/status/status.ts'
@@ -48,17 +48,17 @@ export async function answerQuestion(
   schedule: (run: RunCheck) => RuleCheckResult | Promise<RuleCheckResult>,
 ): Promise<RuleCheckResult> {
   const { checks } = sources
-  const found = 'rule' in body ? await findLimitsOfKey(sources, toRuleCheck(body)) : undefined
+  const found = 'rule' in body ? await findKeyInUse(sources, toRuleCheck(body)) : undefined
   const result = await schedule((signal) => {
     const input = toCheckInput({ ...body, usage: true }, checkContext(headers, signal))
     if (found === undefined || !('rule' in input)) return checks.check(input)
-    const completed = { ...input, tier: found.tier }
+    const completed = { ...input, key: found.key, tier: found.tier }
     const mayHaveOtherLimits = (found.noVerdict ?? found.limits) !== undefined
     return mayHaveOtherLimits
       ? checks.suppose(completed).then(refuseExcess)
       : checks.check(completed)
   })
-  const explained = withDetails(sources, body, result)
+  const explained = withDetails(sources, found ? { ...body, key: found.key } : body, result)
   await addReports(explained, sources, found)
   return explained
 }

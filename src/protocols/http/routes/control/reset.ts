@@ -56,7 +56,7 @@ export function addResetRoute(
     response: { 200: ResetAnswer },
     handler: async ({ body }, reply) => {
       const check = { ...toRuleCheck(body), cost: 0 }
-      const key = secondKeyOf('reset', check)
+      const key = secondKeyOf(status.book, 'reset', check)
       const all = key === undefined ? [check] : [check, { ...check, key }]
       const ofKeys = await Promise.all(all.map((one) => findLimitsOfKey({ checks, status }, one)))
       const found = ofKeys.flatMap(({ tiers }) => tiers)

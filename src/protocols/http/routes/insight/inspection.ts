@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { Type } from 'typebox'
-import { findLimitsOfKey, findPresentUsage } from '../../../../insight/keys/tiers-of-key.ts'
+import { findKeyInUse, findPresentUsage } from '../../../../insight/keys/tiers-of-key.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
@@ -18,10 +18,18 @@ export function addInspectionRoutes(
   app: FastifyInstance,
   { checks, status, overview, keyInsight, keyAllotments }: AdminServerDependencies,
 ): void {
-  const inspect = async (reply: FastifyReply, ruleName: string, key: string, named?: string) => {
+  const inspect = async (
+    reply: FastifyReply,
+    ruleName: string,
+    written: string,
+    named?: string,
+  ) => {
     assertKnownTier(status.book, ruleName, named)
-    const found = await findLimitsOfKey({ checks, status }, { rule: ruleName, key, tier: named })
-    const { tiers, limits, noVerdict } = found
+    const found = await findKeyInUse(
+      { checks, status },
+      { rule: ruleName, key: written, tier: named },
+    )
+    const { key, tiers, limits, noVerdict } = found
     const inspection = status.inspect(ruleName, key, undefined, found.tier, limits)
     if ('type' in inspection) {
       return sendProblem(reply, problem(inspection.code, inspection.detail))
@@ -31,7 +39,7 @@ export function addInspectionRoutes(
     const change = status.book.changeOf({ rule: { name }, tier, override: source })
     const [present, refusals, allotments] = await Promise.all([
       findPresentUsage({ checks, status }, { rule: ruleName, key }, found),
-      keyInsight.keyRefusals.find(name, key),
+      keyInsight.keyRefusals.find(name, inspection.key),
       keyAllotments?.find(inspection.hash),
     ])
     // `change` describes the former limits. It is left out if the key already has those of a

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import type { RefusalList } from '../../../../insight/keys/refusals/cluster-refusals.ts'
 import { decodeCursor } from '../../../../insight/keys/refusals/refusal-cursor.ts'
-import { findLimitsOfKey, findPresentUsage } from '../../../../insight/keys/tiers-of-key.ts'
+import { findKeyInUse, findPresentUsage } from '../../../../insight/keys/tiers-of-key.ts'
 import type { TopList } from '../../../../insight/keys/top/cluster-top-keys.ts'
 import { TOP_ORDERS } from '../../../../insight/keys/top/top-keys.ts'
 import { PERIODS_MS, type PeakList } from '../../../../insight/keys/usage/cluster-peaks.ts'
@@ -213,11 +213,15 @@ export function addKeyRoutes(
     handler: async ({ query: { rule, key, tier, since = SINCE } }, reply) => {
       assertKnownRule(status.book, rule)
       assertKnownTier(status.book, rule, tier)
-      const [stored, found] = await Promise.all([
-        keyInsight.usage.find(rule, key, parseStoredTime(since)),
-        findLimitsOfKey({ checks, status }, { rule, key, tier }),
+      const found = await findKeyInUse({ checks, status }, { rule, key, tier })
+      const [stored, present] = await Promise.all([
+        keyInsight.usage.find(
+          rule,
+          status.book.countedKey(rule, found.key),
+          parseStoredTime(since),
+        ),
+        findPresentUsage({ checks, status }, { rule, key: found.key }, found),
       ])
-      const present = await findPresentUsage({ checks, status }, { rule, key }, found)
       return reply.send(withPresentUsage(stored, present))
     },
   })
