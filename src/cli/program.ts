@@ -26,7 +26,7 @@ export async function run(args: readonly string[], terminal: Terminal): Promise<
     command.action(async () => {
       const implementation = await load()
       const values = { ...valuesOf(command), ...ownNodeValues(command, definition, terminal) }
-      if (typeof values.key === 'string') values.key = readTypedKey(values.key, words, terminal)
+      if (typeof values.key === 'string') values.key = readTypedKey(values.key, terminal)
       // The options are defined with the types that the implementation needs.
       exit = await implementation(values as never, terminal)
     })

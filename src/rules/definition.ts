@@ -97,6 +97,8 @@ export interface RuleDefinition {
   readonly match?: RequestPattern
   /** Absent: the rule only applies to checks that name it. */
   readonly key?: KeyTemplate
+  /** See `KeyForm`. Only rules of a configuration of envoyproxy/ratelimit have it. */
+  readonly hasExactKeys?: true
   readonly onMissingKey: 'deny' | 'skip' | KeyTemplate
   /** Present if the rule ignores a request that also lacks the key of `onMissingKey`. */
   readonly skipsWithoutAnyKey?: true

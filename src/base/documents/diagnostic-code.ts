@@ -83,10 +83,8 @@ export const DIAGNOSTICS = {
   variable_empty: 'warning',
   time_reversed: 'warning',
 
-  ip_not_grouped: 'suggestion',
   partition_policy_unset: 'suggestion',
   refund_keeps_tokens: 'suggestion',
-  paths_exact: 'suggestion',
   overshoot_needs_rate: 'suggestion',
 } as const satisfies Record<string, 'error' | 'warning' | 'suggestion'>
 

@@ -11,7 +11,7 @@ import {
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
-import { expandKey } from '../matching/key-template.ts'
+import { canonicalKey, countedKey, type Expansion, expandKey } from '../matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from '../matching/request-facts.ts'
 import {
   findMismatch,
@@ -22,7 +22,7 @@ import {
 import { isOverrideCounter, isTierCounter } from './counter-name.ts'
 import { definitionHash } from './definition-hash.ts'
 import { findLimits, givenTier, type KnownLimits, type Matched, tierOf } from './find-limits.ts'
-import { canonicalKey, isPattern } from './override-table.ts'
+import { isPattern } from './override-table.ts'
 import { RequestLimits } from './request-limits.ts'
 import {
   areTooLongForName,
@@ -288,8 +288,23 @@ export class RuleBook {
     known?: KnownLimits,
   ): Matched | undefined {
     const entry = this.#entries.get(rule)
+    if (entry === undefined) return undefined
     const facts = factsFromDescriptors(descriptor)
-    return entry && findLimits(entry, key, facts, nowMs, limits, known)
+    const counted = countedKey(entry.rule, key)
+    return findLimits(
+      entry,
+      counted,
+      facts,
+      nowMs,
+      limits,
+      known,
+      counted === key ? undefined : key,
+    )
+  }
+
+  /** The key under which a rule counts one that a check names: an IPv6 address counts as its visitor. */
+  countedKey(rule: string, key: string): string {
+    return countedKey(this.#entries.get(rule)?.rule ?? {}, key)
   }
 }
 
@@ -326,7 +341,9 @@ function resolveRule(
   const keyResolution = resolveKey(rule, facts)
   if (keyResolution.type === 'key') {
     const ofRequest = rule.limitsFromRequest && limits
-    return findLimits(entry, keyResolution.key, facts, nowMs, ofRequest)
+    const { key, exactKey } = keyResolution
+    if (rule.hasExactKeys) return findLimits(entry, exactKey ?? key, facts, nowMs, ofRequest)
+    return findLimits(entry, key, facts, nowMs, ofRequest, undefined, exactKey)
   }
   if (keyResolution.type === 'missing') return { rule, missing: keyResolution.missing }
   return { rule, why: keyResolution.why, detail: keyResolution.detail }
@@ -368,8 +385,7 @@ function isSimple({ rule, tiers, overrides, runTimeKeys, grants, canaries }: Cou
 }
 
 type KeyResolution =
-  | { readonly type: 'key'; readonly key: string }
-  | { readonly type: 'missing'; readonly missing: string }
+  | Expansion
   | { readonly type: 'none'; readonly why: Unmatched['why']; readonly detail: string }
 
 function resolveKey(

@@ -36,7 +36,10 @@ export function addConfig(own: RuleBook, config: LoadedConfig, path: string): Ru
   const { rules, overrides } = added
   const definition = {
     ...own.definition,
-    rules: [...own.definition.rules, ...rules],
+    rules: [
+      ...own.definition.rules,
+      ...rules.map((rule) => ({ ...rule, hasExactKeys: true as const })),
+    ],
     overrides: [...own.definition.overrides, ...overrides],
     descriptorLimits: domains,
   }

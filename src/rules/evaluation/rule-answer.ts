@@ -56,6 +56,8 @@ export interface ConfiguredCheck extends RuleCheck {
   readonly configured?: LimitSet | null | undefined
   /** For operators: the tier of the key, whatever its descriptors say. */
   readonly tier?: string | undefined
+  /** If `key` is that of a `Matched`: its `exactKey`. */
+  readonly exactKey?: string | undefined
 }
 
 export type RuleCheckResult = RuleAnswer | Rejection

@@ -93,7 +93,7 @@ function compileRule(
   const [missing = 'deny', withoutAnyKey] = [rule.on_missing_key ?? []].flat()
   const headers = rule.headers ?? defaults.headers
   const onPartition = rule.on_partition ?? inheritedPolicy(rule, defaults.on_partition)
-  const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? false
+  const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? true
   const overshoot = parseOvershoot(rule.overshoot)
   return {
     name,

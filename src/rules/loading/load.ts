@@ -113,7 +113,7 @@ function validateDocument(
   for (const warning of locateAll(document, warnings)) {
     listener?.onWarning(toPrintableError(source, warning))
   }
-  const suggestions = listener?.onSuggestion ? findSuggestions(definition, shape, warnings) : []
+  const suggestions = listener?.onSuggestion ? findSuggestions(definition, warnings) : []
   for (const suggestion of suggestions) {
     listener?.onSuggestion?.(toPrintableError(source, locateError(document, suggestion)))
   }

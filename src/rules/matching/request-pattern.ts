@@ -4,7 +4,13 @@ import { matchesMethod } from './http-method.ts'
 import { containsNetwork, type Network, networkOf, parseNetwork } from './ip-network.ts'
 import type { RequestFacts } from './request-facts.ts'
 import { foldSelector } from './selector.ts'
-import { canonicalPath, looseSegments, pathSegments, patternSegments } from './url-path.ts'
+import {
+  canonicalPath,
+  looseReadings,
+  looseSegments,
+  pathSegments,
+  patternSegments,
+} from './url-path.ts'
 import { matchesText, matchesWildcard, type WildcardSyntax } from './wildcard.ts'
 
 /** The conditions of a rule. All given conditions must hold. */
@@ -48,6 +54,7 @@ export interface Mismatch {
 export class SegmentedRequest {
   readonly facts: RequestFacts
   #segments: readonly string[] | undefined
+  #looseReadings: readonly (readonly string[])[] | undefined
 
   constructor(facts: RequestFacts) {
     this.facts = facts
@@ -56,6 +63,11 @@ export class SegmentedRequest {
   get segments(): readonly string[] {
     this.#segments ??= pathSegments(this.facts.path ?? '')
     return this.#segments
+  }
+
+  get looseReadings(): readonly (readonly string[])[] {
+    this.#looseReadings ??= looseReadings(this.facts.path ?? '')
+    return this.#looseReadings
   }
 }
 
@@ -139,7 +151,8 @@ function findDomainMismatch(
 }
 
 function matchesPathPattern({ segments, isLoose }: PathPattern, request: SegmentedRequest) {
-  return matchesPath(segments, isLoose ? looseSegments(request.segments) : request.segments)
+  if (!isLoose) return matchesPath(segments, request.segments)
+  return request.looseReadings.some((reading) => matchesPath(segments, reading))
 }
 
 /** Some servers take these for the end of a segment, or decode them twice. */

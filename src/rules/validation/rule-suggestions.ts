@@ -5,12 +5,10 @@ import { smallestBurst } from '../../core/limiter/overshoot/overshoot-limits.ts'
 import { overshootOf, type RuleDefinition, type RulesDefinition } from '../definition.ts'
 import { renderLimit } from '../render-limit.ts'
 import { limitSetsOf, usualLimitsOf } from './rule-warnings.ts'
-import type { RulesShape } from './schema.ts'
 
 /** Finds settings of valid rules for which many users prefer an alternative. */
 export function findSuggestions(
   definition: RulesDefinition,
-  shape: RulesShape,
   warnings: readonly UnlocatedError[],
 ): readonly UnlocatedError[] {
   const { rules } = definition
@@ -18,9 +16,7 @@ export function findSuggestions(
     warnings.filter(({ code }) => code === 'overshoot_unused').map(({ path }) => Number(path[1])),
   )
   return [
-    ...rules.flatMap(suggestNetworks),
     ...suggestPartitionPolicy(definition),
-    ...suggestLoosePaths(shape),
     ...rules.flatMap((rule, index) => suggestTwoRules(rule, index, definition)),
     ...rules.flatMap((rule, index) =>
       unusedOvershoots.has(index) ? [] : suggestShortLimit(rule, index, definition),
@@ -80,33 +76,4 @@ function suggestPartitionPolicy(definition: RulesDefinition): UnlocatedError[] {
   const message =
     'without on_partition, a network split can refuse keys that are within their limit: write on_partition: fair for an API, share for logins, or majority to keep the default'
   return [{ path, at: 'value', code: 'partition_policy_unset', message }]
-}
-
-/** Only for the first path, because the routers behind Weir are usually the same for all. */
-function suggestLoosePaths({ rules, defaults }: RulesShape): UnlocatedError[] {
-  if (defaults?.loose_paths !== undefined) return []
-  const index = rules.findIndex(({ match, loose_paths: isLoose }) => {
-    return isLoose === undefined && /[a-z]/i.test(match?.path ?? '')
-  })
-  const text = rules[index]?.match?.path
-  if (text === undefined) return []
-  const path = ['rules', `${index}`, 'match', 'path']
-  const message = `path ${quote(text)} is compared with case and with a slash at the end, which many routers ignore: write defaults: { loose_paths: true } if yours does, otherwise false`
-  return [{ path, at: 'value', code: 'paths_exact', message }]
-}
-
-/** An IPv6 customer has a network, and can use another of its addresses for each request. */
-function suggestNetworks({ key, onMissingKey }: RuleDefinition, index: number): UnlocatedError[] {
-  const templates = { key, on_missing_key: onMissingKey }
-  return Object.entries(templates).flatMap(([field, template]): UnlocatedError[] => {
-    const parts = typeof template === 'object' ? template.parts : []
-    const isUngrouped = parts.some((part) => {
-      return typeof part === 'object' && part.type === 'ip' && part.prefix === undefined
-    })
-    if (!isUngrouped) return []
-    const path = ['rules', `${index}`, field]
-    const message =
-      '{ip} counts each IPv6 address separately, and a client has many: write {ip/32,64}'
-    return [{ path, at: 'value', code: 'ip_not_grouped', message }]
-  })
 }

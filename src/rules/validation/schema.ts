@@ -104,8 +104,8 @@ const RuleNameSchema = Type.String({
 const LoosePathsSchema = Type.Boolean({
   title: 'true or false',
   description:
-    'Whether paths are compared without case and without a slash at the end, as by Express. {path} in a key is then in lower case and without this slash. Default: false.',
-  default: false,
+    'Whether a path includes the spellings that routers serve alike: another case, a slash at the end, parameters after a semicolon, and encoded slashes. {path} in a key then has one of them. Default: true.',
+  default: true,
 })
 
 const KeyTemplateSchema = Type.String({

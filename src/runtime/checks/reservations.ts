@@ -12,6 +12,7 @@ import type { CounterResult } from '../../rules/evaluation/backend.ts'
 import type { CheckObserver } from '../../rules/evaluation/check-observer.ts'
 import { combineRules, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import { correctedCounters } from '../../rules/evaluation/corrected-counters.ts'
+import { formerRequest } from '../../rules/evaluation/former-keys.ts'
 import type { CheckStep, RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../rules/evaluation/steps.ts'
 import type { CheckGroup, PreparedCheck, Verdict } from '../../rules/evaluation/verdict-maker.ts'
@@ -59,6 +60,13 @@ export type UsedTokens = number | Readonly<Record<string, number>>
 
 /** In the costs, `login/tokens` names the limits that the rule `login` has beside its permits. */
 const TOKENS_SUFFIX = '/tokens'
+
+type Correcting = [
+  action: Correction['action'],
+  cost: number,
+  ageMs: number,
+  options?: { readonly costInRegion?: number; readonly returnsAll?: boolean },
+]
 
 type ResetCounts = readonly [all: number, inRegion?: number]
 
@@ -230,7 +238,7 @@ export class Reservations {
       : core.limiter.rule(book.regionCounters.get(request.rule) ?? '')
     const inRegion = regional?.hash(request.key)
     const source = {
-      key: matched.key,
+      key: matched.exactKey ?? matched.key,
       tier: matched.tier ?? book.tierOf(matched.rule.name, step?.descriptor),
       isFromRequest: step?.limits !== undefined && matched.override === undefined,
       resets,
@@ -302,11 +310,17 @@ export class Reservations {
     if (carrying instanceof Promise) await carrying
 
     const counted = { ...tokens, rule }
+    const key = this.#driver.book.countedKey(ruleNameOf(reserved), source.key)
+    const former = isSameCounter ? this.#underFormerKey(counted, present) : undefined
+    const adjust = (...change: Correcting) => {
+      if (former !== undefined) void this.#adjust(former, ...change)
+      return this.#adjust(counted, ...change)
+    }
     // Its present limits determine whether only permits return.
     const unused = this.#returnedOf(counted, used)
     const hasMoved = !isSameCounter && present?.type === 'counted'
     if (isReturned && unused > 0) {
-      const ofKey = { rule: ruleOfLimitsName(rule), key: source.key, cost: unused, ageMs }
+      const ofKey = { rule: ruleOfLimitsName(rule), key, cost: unused, ageMs }
       await this.#driver.ordered.returnCopies(
         'undo',
         { ...ofKey, limits: this.#limitsOf(counted) },
@@ -322,12 +336,12 @@ export class Reservations {
     // These return under all limits, so fewer permits are left to return.
     if (spare > 0) {
       const [own, ofRegion] = [isReturned ? spare : 0, isReturnedInRegion ? spare : 0]
-      await this.#adjust(counted, 'undo', own, ageMs, { costInRegion: ofRegion, returnsAll: true })
+      await adjust('undo', own, ageMs, { costInRegion: ofRegion, returnsAll: true })
     }
-    const returning = this.#adjust(counted, 'undo', isReturned ? unused - spare : 0, ageMs, {
+    const returning = adjust('undo', isReturned ? unused - spare : 0, ageMs, {
       costInRegion: isReturnedInRegion ? unused - spare : 0,
     })
-    const state = await (excess > 0 ? this.#adjust(counted, 'penalise', excess, ageMs) : returning)
+    const state = await (excess > 0 ? adjust('penalise', excess, ageMs) : returning)
     if (state.type === 'rejected') return state
 
     if (present === undefined) return Object.assign(state, { rule: ruleNameOf(reserved) })
@@ -342,6 +356,15 @@ export class Reservations {
     }
     const described = onlyResult(await evaluator.verdicts.decide([{ checks: [present] }]))
     return described.type === 'answer' ? described : toRuleAnswer(state, present.matched)
+  }
+
+  /** See `former-keys.ts`. A reservation of the previous release has no other key than that. */
+  #underFormerKey(tokens: ReservedTokens, { request }: CountedCheck): ReservedTokens | undefined {
+    const former = formerRequest(this.#driver.book, request)
+    const key = former && this.#driver.core.limiter.rule(tokens.rule)?.hash(former.key)
+    if (key === undefined || (key.hi === tokens.key.hi && key.lo === tokens.key.lo))
+      return undefined
+    return { ...tokens, key, source: { ...tokens.source, region: undefined } }
   }
 
   /** Adjusts the counter of the tokens, and that of their rule's limits per region. */

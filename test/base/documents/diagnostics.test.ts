@@ -457,13 +457,6 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${join(folder, 'requests.yaml')}:1:45`,
     ': begin another scenario',
   ],
-  [
-    'paths_exact',
-    rule(`${ONE}\n    key: "{ip}"\n    match: { path: /login }`),
-    `${AT}:6:20`,
-    ': write defaults: { loose_paths: true }',
-  ],
-  ['ip_not_grouped', rule(`${ONE}\n    key: "{ip}"`), `${AT}:5:10`, ': write {ip/32,64}'],
   ['partition_policy_unset', rule(ONE), `${AT}:3:11`, ': write on_partition: fair for an API'],
   [
     'refund_keeps_tokens',
