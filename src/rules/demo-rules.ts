@@ -3,8 +3,6 @@
  * to reach, and plans.
  */
 export const DEMO_RULES = `version: 1
-# In a network split, only keys that run into their limit get a share of it.
-defaults: { on_partition: fair }
 rules:
   # 100 tokens a second, at most 100 at once.
   - name: demo
@@ -14,7 +12,7 @@ rules:
   # Five tries, then one every twelve minutes.
   - name: login
     limits: [{ rate: 5/h, burst: 5 }]
-    # The sides of a split divide the tries.
+    # The sides of a network split divide the tries.
     on_partition: share
   # The check names the plan. A customer's use stays when the plan changes.
   - name: plans

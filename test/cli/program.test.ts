@@ -241,7 +241,7 @@ rules:
     expect(terminal.printed).toEqual([
       '**RULE   LIMIT                      MODE      ON PARTITION**',
       'a      50/s burst 50              enforce   share',
-      'b      50/s burst 50              enforce   majority',
+      'b      50/s burst 50              enforce   fair',
       'c      50/s burst 50 per region   enforce   does not apply',
     ])
   })

@@ -56,7 +56,7 @@ export const ZONED_DAY = '2025-11-20T00:30+01:00[Europe/Berlin]'
 
 /** Rules with every property of the format. Snapshots hold limits of more than a minute. */
 export const RULES = `version: 1
-defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, headers: both, loose_paths: true }
+defaults: { algorithm: token-bucket, mode: enforce, on_partition: share, headers: both, loose_paths: true }
 tiers:
   suspended: { limits: [{ rate: 0/s }] }
   trial: { limits: [{ rate: 100/month }] }

@@ -89,7 +89,6 @@ export const RULES_FILE: Meanings = {
   'headers: none': 'description',
   'priority: low': 'overload',
   'priority: normal': 'overload',
-  'on_partition: majority': 'on_partition',
   'on_partition: share': 'on_partition',
   'on_partition: open': 'on_partition',
   'on_partition: closed': 'on_partition',

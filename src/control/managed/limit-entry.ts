@@ -81,8 +81,8 @@ export function parseEntry(value: string | null | undefined): LimitEntry | undef
 }
 
 /**
- * Rules that releases up to 0.8.0 have stored can have two more settings. With them, the rule would be
- * invalid and limit nothing. The stored text stays as it is, because nodes compare it.
+ * Rules that releases up to 0.8.0 have stored can have two more settings, and the policy `majority`. With
+ * them, the rule would be invalid and limit nothing. The stored text stays as it is, because nodes compare it.
  */
 function withoutDeletedSettings(rule: object): object {
   const {
@@ -90,7 +90,7 @@ function withoutDeletedSettings(rule: object): object {
     partition_weights: _weights,
     ...others
   } = rule as Record<string, unknown>
-  return others
+  return others.on_partition === 'majority' ? { ...others, on_partition: 'share' } : others
 }
 
 /** Equal limits of a key have equal texts, whatever the order of their properties was. */

@@ -46,7 +46,7 @@ export interface LimitPolicy {
 /** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */
 export type OnPartition = 'majority' | 'share' | 'open' | 'closed' | 'fair'
 
-export const DEFAULT_ON_PARTITION = 'majority' satisfies OnPartition
+export const DEFAULT_ON_PARTITION = 'fair' satisfies OnPartition
 
 /**
  * How many tokens a key may get above its limits: a number, or a percentage of its smallest burst. With
@@ -63,7 +63,7 @@ export type Overshoot =
 export interface Rule {
   readonly name: string
   readonly limits: readonly LimitPolicy[]
-  /** Default: `majority`. */
+  /** Default: `fair`. */
   readonly onPartition?: OnPartition
   /**
    * Whether the owner of a hot key issues leases to other nodes. Default: automatic ones, which are

@@ -94,7 +94,13 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
   if (rule === undefined) return undefined
   const { limits = ANY_LIMITS } =
     book.coreRules.find((one) => ruleNameOf(one.name) === rule.name) ?? {}
-  const placeholder: Rule = { name, limits, hasUnknownLimits: true }
+  const { onPartition } = rule
+  const placeholder: Rule = {
+    name,
+    limits,
+    hasUnknownLimits: true,
+    ...(onPartition && { onPartition }),
+  }
   const {
     overshoot: _overshoot,
     hasNoHeaders: _hasNoHeaders,
@@ -109,11 +115,12 @@ function idleCounter(limiter: Limiter, book: RuleBook, name: string): Rule | und
   return isPerRegion ? { ...idle, regions: 'each' } : idle
 }
 
-/** Only what the counts need: their limits, and the hashes of their keys. */
-function missingCounter({ name, limits, regions, hasUnknownLimits }: Rule): Rule {
+/** Only what the counts need: their limits, how they become levels, and the hashes of their keys. */
+function missingCounter({ name, limits, onPartition, regions, hasUnknownLimits }: Rule): Rule {
   const missing = { name, limits, leases: false, isIdle: true, isMissing: true } as const
   return {
     ...missing,
+    ...(onPartition && { onPartition }),
     ...(regions === 'each' && { regions }),
     ...(hasUnknownLimits && { hasUnknownLimits }),
   }

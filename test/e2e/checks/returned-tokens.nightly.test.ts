@@ -10,7 +10,7 @@ import { temporaryCluster } from '../../support/processes/test-clusters.ts'
 // Real processes, one of which stands still for some time. All tokens that were given back must be
 // free afterwards.
 
-const POLICIES = ['majority', 'share', 'open', 'closed'] as const
+const POLICIES = ['fair', 'share', 'open', 'closed'] as const
 /** Ten tokens, none of which refills during a test. */
 const LIMITS = {
   bucket: '{ rate: 10/d }',

@@ -136,7 +136,7 @@ describe.each(mainCases(1, SIGNALS))('each owner ends by %s', (signal) => {
   })
 })
 
-const POLICIES = ['majority', 'share', 'open', 'closed'] as const
+const POLICIES = ['fair', 'share', 'open', 'closed'] as const
 test.for(mainCases(1, POLICIES))(
   'a network split adds nothing to the day: %s',
   async (onPartition, { skip }) => {

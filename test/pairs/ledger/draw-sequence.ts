@@ -94,7 +94,7 @@ class Draw {
     const properties = Object.assign({}, ...[...features].map((feature) => PROPERTIES[feature]))
     const free = this.#withBillingMonth(this.#limitsOfRule())
     if (features.has('on_partition') && !free.every(({ per }) => per)) {
-      properties.on_partition ??= this.#oneOf(['majority', 'share', 'share', 'closed', 'open'])
+      properties.on_partition ??= this.#oneOf(['share', 'share', 'share', 'closed', 'open'])
     }
     const other = [{ rate: `${this.#oneOf(BURSTS)}/${PERIOD}` }]
     const paced = features.has('waiting') ? [...other, PACE] : other

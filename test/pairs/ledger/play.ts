@@ -193,8 +193,7 @@ class Play {
     if (needsOwner && acted.includes('overshoot'))
       this.wrong.push('admitted at once, expected the owner')
     if (isHeld && Date.now() - sentMs > HELD_MS) acted.push('waiting')
-    const split = { side: sideOf(check), splitForMs: NOTICE_MS + Date.now() - sentMs }
-    this.#judge({ accounts, cost, isHeld, asksUsage, ...split, ...more }, answer, acted)
+    this.#judge({ accounts, cost, isHeld, asksUsage, side: sideOf(check), ...more }, answer, acted)
     if (action !== 'reserve' || id === undefined || answer.reason === 'shadow') return answer
     const { tier, sent } = this.#main.sources
     const [, other] = accounts

@@ -35,7 +35,7 @@ export interface Properties {
   readonly tier?: string
   readonly tiers_count?: 'together'
   readonly billing_day?: string
-  readonly on_partition?: 'majority' | 'share' | 'open' | 'closed' | 'fair'
+  readonly on_partition?: 'share' | 'open' | 'closed' | 'fair'
 }
 
 export const SUSPENSIONS = ['unlimited', 'blocked', 'off'] as const
@@ -145,6 +145,7 @@ export function rulesOf({ properties, limits, override, other }: RulesFile, key:
   return {
     version: 1,
     ...(hasTiers && { tiers: { free: { limits: limits.free }, pro: { limits: limits.pro } } }),
+    defaults: { on_partition: 'share' },
     rules: [
       { ...selection('main'), ...properties, ...own },
       { ...selection('other'), limits: other },

@@ -1,4 +1,3 @@
-import { GOSSIP_INTERVAL_MS, PARTITION_HOLD_MS } from '../../../cluster/timing.ts'
 import type { LimitUsage } from '../../../src/rules/evaluation/usage.ts'
 import type { Feature } from '../../../src/rules/validation/feature-pairs.ts'
 import { differenceOf } from '../../model/expected-answer.ts'
@@ -21,8 +20,6 @@ export interface Request {
   readonly isQuiet?: boolean
   /** In a split, the share of the nodes that is on the side of the request. */
   readonly side?: number | undefined
-  /** With `side`: the split has lasted at least so long at the answer. */
-  readonly splitForMs?: number
 }
 
 /** Envoy's answers have only some of the fields. */
@@ -155,11 +152,8 @@ export class Verdict {
 
   /** The share of the limits for all regions that the side of the request has in a split. */
   #weightOf({ rule, isOnlyPerRegion }: Account): number {
-    const { side = 1, splitForMs = 0 } = this.#request
-    const { on_partition: policy = 'majority' } = rule.properties
-    // The hold counts from the last contact, which can be one heartbeat before the split.
-    const mayHaveAll = side > 1 / 2 && splitForMs >= PARTITION_HOLD_MS - GOSSIP_INTERVAL_MS
-    if (policy === 'majority' && mayHaveAll && this.#outcome.allowed) return 1
+    const { side = 1 } = this.#request
+    const { on_partition: policy = 'share' } = rule.properties
     if (policy === 'open' || isOnlyPerRegion) return 1
     if (policy === 'fair') return side < 1 / 2 && rule.mayHaveBeenRefused ? side : 1
     return policy === 'closed' ? Math.round(side) : side

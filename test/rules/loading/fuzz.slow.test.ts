@@ -37,7 +37,7 @@ function isBucket({ algorithm }: LimitPolicy): boolean {
 
 /** A file that uses every word of the format. */
 const EVERYTHING = `version: 1
-defaults: { algorithm: token-bucket, mode: enforce, on_partition: majority, headers: draft-11 }
+defaults: { algorithm: token-bucket, mode: enforce, on_partition: share, headers: draft-11 }
 tiers:
   free: { limits: [{ rate: 100/m, burst: 20 }] }
   staff: { limits: unlimited }

@@ -210,7 +210,7 @@ describe('the error messages of overrides and other fields', () => {
     ['decided_by: local', 'unknown property "decided_by"'],
     ['cost: 0', 'cost must be a whole number from 1 to'],
     ['headers: draft-10', 'headers must be one of draft-11, draft-12'],
-    ['on_partition: minority', 'on_partition must be one of'],
+    ['on_partition: majority', 'on_partition must be one of fair (for APIs), share (for logins)'],
     ['partition_weights: demand', 'unknown property "partition_weights"'],
   ])('%s', (fields, message) => {
     expect(problemsOf(rule(`${ONE}\n    ${fields}`))).toContain(message)

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { DIAGNOSTICS } from '../../../src/base/documents/diagnostic-code.ts'
-import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type Rule } from '../../../src/core/limiter/policy.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { RulesError } from '../../../src/rules/loading/rules-error.ts'
 import {
@@ -124,20 +124,22 @@ test('a default policy for splits is no mistake in a rule that counts per region
 })
 
 const PER_REGION = { rate: '50/s', per: 'region' }
-const UNUSED = ['partition_policy_unused']
 
 test.each([
-  [{ block: '1m' }, ['fair', 'fair'], []],
-  [{ regions: 'lease' }, ['open'], UNUSED],
-  [{ regions: 'lease', on_partition: 'open' }, ['open'], []],
-  [{ limits: [PER_REGION], block: '1m' }, ['open', 'open'], []],
-  [{ limits: [LIMITS.token_bucket, PER_REGION] }, ['open', undefined], UNUSED],
-])('with fair as the default, the counters of %j have %j', (settings, policies, codes) => {
+  [{ block: '1m' }, ['fair', 'fair']],
+  [{ regions: 'lease' }, ['open']],
+  [{ limits: [PER_REGION], block: '1m' }, ['each', 'each']],
+  [{ limits: [LIMITS.token_bucket, PER_REGION] }, ['open', 'each']],
+])('by default, the counters of %j have %j', (settings, policies) => {
   const rules = [{ name: 'a', limits: [LIMITS.token_bucket], ...settings }]
-  const file = { defaults: { on_partition: 'fair' }, rules }
-  const counters = parseRulesValue(file).coreRules.filter(({ isInternal }) => !isInternal)
-  expect(counters.map(({ onPartition }) => onPartition)).toEqual(policies)
-  expect(codesOf(file)).toEqual(codes)
+  for (const file of [{ rules }, { defaults: { on_partition: 'fair' }, rules }]) {
+    const counters = parseRulesValue(file).coreRules.filter(({ isInternal }) => !isInternal)
+    const found = counters.map(({ regions, onPartition = DEFAULT_ON_PARTITION }) => {
+      return regions === 'each' ? 'each' : onPartition
+    })
+    expect(found).toEqual(policies)
+    expect(codesOf(file)).toEqual([])
+  }
 })
 
 test('the list agrees with the core about the limits of each way to decide', () => {

@@ -2,28 +2,6 @@ import { expect, it } from 'vitest'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 
 const LIMITS = { limits: 'unlimited' }
-const RATE = { limits: [{ rate: '100/m' }] }
-
-it.each([
-  [[RATE], {}, ['rules[0].name']],
-  [[{ ...RATE, on_partition: 'share' }, RATE, RATE], {}, ['rules[1].name']],
-  [[{ ...RATE, on_partition: 'majority' }], {}, []],
-  [[RATE], { on_partition: 'fair' }, []],
-  [[LIMITS, { ...RATE, mode: 'off' }], {}, []],
-  [[{ ...RATE, regions: 'lease' }], {}, []],
-  [[{ limits: [{ rate: '100/m', per: 'region' }] }], {}, []],
-])('rules %j with the defaults %j are asked for a policy at %j', (rules, defaults, places) => {
-  const found: string[] = []
-  parseRulesValue(
-    { defaults, rules: rules.map((fields, index) => ({ name: `r${index}`, ...fields })) },
-    {
-      nowMs: 0,
-      onWarning: ({ message }) => expect.fail(message),
-      onSuggestion: ({ place, code }) => found.push(`${place} ${code}`),
-    },
-  )
-  expect(found).toEqual(places.map((place) => `${place} partition_policy_unset`))
-})
 
 const HOURLY = [{ rate: '100/h', burst: 20 }]
 const FIRST_HIT = { algorithm: 'fixed-window', opens: 'first-hit' }

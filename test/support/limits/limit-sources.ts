@@ -26,7 +26,7 @@ export interface ChangingRule {
   readonly source: string
   readonly before: Limits
   readonly after: Limits
-  /** Default: `majority`. */
+  /** Default: `fair`. */
   readonly onPartition?: OnPartition
 }
 
@@ -72,7 +72,7 @@ export class ChangingLimits {
         ? { tier: '{descriptor.plan}', tier_default: rule.name }
         : { limits: limitsOf(rule) }),
       limits_from_request: rule.source === 'request',
-      on_partition: rule.onPartition ?? 'majority',
+      on_partition: rule.onPartition,
     }))
     const overrides = this.#rules
       .filter(({ source }) => isChanged && source === 'override')

@@ -24,7 +24,7 @@ import {
   overshootLimitsOf,
   smallestBurst,
 } from '../overshoot/overshoot-limits.ts'
-import type { LimitPolicy, Rule } from '../policy.ts'
+import { DEFAULT_ON_PARTITION, type LimitPolicy, type Rule } from '../policy.ts'
 import { SELF } from '../store/actor-table.ts'
 import { removeExpired } from '../store/expiry.ts'
 import type { KeyMemoryOptions } from '../store/key-memory.ts'
@@ -102,7 +102,8 @@ export class RuleState {
     this.hasPermits = hasPermits(limits)
     this.isPerRegion = rule.regions === 'each'
     this.hasAllotments = rule.regions === 'lease' && rule.limits.every(isDivisible)
-    this.isFair = rule.onPartition === 'fair' && rule.regions === undefined
+    const { onPartition = DEFAULT_ON_PARTITION } = rule
+    this.isFair = onPartition === 'fair' && rule.regions === undefined && !rule.isInternal
     const wantsLeases = rule.leases ?? (!rule.isInternal && isFast(rule, limits))
     this.allowsLeases = wantsLeases && !this.isPerRegion && limits.every(isLeasable)
     this.costMax = smallestBurst(rule.limits)

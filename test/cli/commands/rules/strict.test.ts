@@ -91,8 +91,8 @@ test.for([
 )
 
 test('--strict passes rules with a suggestion', async () => {
-  expect(await check(fileOf('mode: enforce', ['limits: [{ rate: 100/m }]']))).toEqual({
+  expect(await check(fileOf('overshoot: 25%', ['limits: [{ rate: 100/h }]']))).toEqual({
     result: '.',
-    messages: [expect.stringContaining('[partition_policy_unset]')],
+    messages: [expect.stringContaining('[overshoot_needs_rate]')],
   })
 })
