@@ -7,4 +7,5 @@ export function upgradedRules(text: string): string {
     })
     .replace(/on_partition: share,?\s+partition_weights: demand/g, 'on_partition: fair')
     .replace(/\s+partition_weights: nodes,/g, '')
+    .replace(/on_partition: majority/g, 'on_partition: share')
 }

@@ -83,7 +83,6 @@ export const DIAGNOSTICS = {
   variable_empty: 'warning',
   time_reversed: 'warning',
 
-  partition_policy_unset: 'suggestion',
   refund_keeps_tokens: 'suggestion',
   overshoot_needs_rate: 'suggestion',
 } as const satisfies Record<string, 'error' | 'warning' | 'suggestion'>

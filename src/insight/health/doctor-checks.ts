@@ -367,7 +367,7 @@ function checkProxies({ untrustedProxies = [] }: NodeStatus): ReturnType<DoctorC
 function checkPartition(status: NodeStatus): ReturnType<DoctorCheck> {
   if (!seesSplit(status)) return pass('all live members are reachable: full limits apply')
   const { reached, members } = status.partition
-  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits, and by default a majority gets the full limits after 10 s. With on_partition: fair, only keys at their limit get a share. A majority then keeps the full limits if it misses only one member, or has replaced the missing ones`
+  const detail = `only ${reached} of ${members} possibly live members are reachable: each side of the split gets a share of the limits. By default, that applies only to keys at their limit. A majority then keeps the full limits if it misses only one member, or has replaced the missing ones`
   return fail(detail, ADVICE.split)
 }
 

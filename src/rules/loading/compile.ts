@@ -1,4 +1,9 @@
-import type { Algorithm, LimitPolicy, OnPartition } from '../../core/limiter/policy.ts'
+import {
+  type Algorithm,
+  DEFAULT_ON_PARTITION,
+  type LimitPolicy,
+  type OnPartition,
+} from '../../core/limiter/policy.ts'
 import {
   type AdaptDefinition,
   type HeaderFamily,
@@ -133,7 +138,7 @@ function compileRule(
  * gives no key within its limit a share.
  */
 function inheritedPolicy(rule: RuleShape, policy?: OnPartition): OnPartition | undefined {
-  if (policy !== 'fair') return policy
+  if ((policy ?? DEFAULT_ON_PARTITION) !== 'fair') return policy
   return rule.regions === 'lease' || byReach(rule.limits).perRegion.length > 0 ? 'open' : policy
 }
 

@@ -1,4 +1,4 @@
-import { errorAt, type Path, type UnlocatedError } from '../../base/documents/diagnostic.ts'
+import type { Path, UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { ALLOTMENT_BURST_MIN } from '../../core/limiter/leasing.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
@@ -68,18 +68,8 @@ export function findPairWarnings(definition: RulesDefinition, shape: RulesShape)
       const message = refusal.message(describeUse(other), inFile.rule.name)
       warnings.set(setting, refusalAt(refusal, setting.path, 'value', message))
     }
-    return [...warnings.values(), ...replacedDefault(inFile, shape)]
+    return [...warnings.values()]
   })
-}
-
-/** Rules with only limits per region have no policy to choose, so they get no warning. */
-function replacedDefault({ rule, written, path }: RuleInFile, shape: RulesShape): UnlocatedError[] {
-  const inheritsFair = written.on_partition === undefined && shape.defaults?.on_partition === 'fair'
-  if (!inheritsFair || rule.onPartition !== 'open' || rule.regions === 'each') return []
-  const [property, other] =
-    rule.regions === 'lease' ? ['regions', FEATURES.regions] : ['limits', FEATURES.per_region]
-  const message = `the default on_partition: fair does not work with ${other}, so each side of a split has the whole limit: set on_partition in this rule, to open or a stricter policy`
-  return [errorAt('partition_policy_unused', [...path, property], 'key', message)]
 }
 
 /** The warnings for limits that some keys of a rule get at run time. Most rules never need `limits`. */

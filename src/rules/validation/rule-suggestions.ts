@@ -16,7 +16,6 @@ export function findSuggestions(
     warnings.filter(({ code }) => code === 'overshoot_unused').map(({ path }) => Number(path[1])),
   )
   return [
-    ...suggestPartitionPolicy(definition),
     ...rules.flatMap((rule, index) => suggestTwoRules(rule, index, definition)),
     ...rules.flatMap((rule, index) =>
       unusedOvershoots.has(index) ? [] : suggestShortLimit(rule, index, definition),
@@ -59,21 +58,4 @@ function suggestTwoRules(
   return [
     { path: ['rules', `${index}`, 'name'], at: 'value', code: 'refund_keeps_tokens', message },
   ]
-}
-
-/**
- * The default is a released one, and not what the manual advises. Only for the first rule that could have
- * `fair`, because one line in `defaults` answers for all.
- */
-function suggestPartitionPolicy(definition: RulesDefinition): UnlocatedError[] {
-  const index = definition.rules.findIndex((rule) => {
-    const hasOneOwner = rule.regions === undefined && rule.regionLimits === undefined
-    const isLimited = limitSetsOf(rule, definition).some((limits) => typeof limits !== 'string')
-    return rule.onPartition === undefined && hasOneOwner && isLimited && rule.mode !== 'off'
-  })
-  if (index < 0) return []
-  const path = ['rules', `${index}`, 'name']
-  const message =
-    'without on_partition, a network split can refuse keys that are within their limit: write on_partition: fair for an API, share for logins, or majority to keep the default'
-  return [{ path, at: 'value', code: 'partition_policy_unset', message }]
 }

@@ -20,11 +20,11 @@ const PATH_PATTERN = '^/|^\\*\\*'
 const EXCEPTED_PATHS_MAX = 256
 const TEXT_CHARACTERS_MAX = 1_024
 
-const OnPartitionSchema = Type.Enum(['majority', 'share', 'open', 'closed', 'fair'], {
+const OnPartitionSchema = Type.Enum(['fair', 'share', 'open', 'closed'], {
   type: 'string',
-  title: 'one of majority, share, open, closed and fair',
+  title: 'one of fair (for APIs), share (for logins), open and closed',
   description:
-    'What each side of a network split allows. majority (the default): its share, and after 10 s the full limit on the side with the majority. share: its share. open: the full limit. closed: nothing without a majority. fair: the full limit, but only its share for a key that has run into the limit.',
+    'What each side of a network split allows. fair (the default): the full limit, but only its share for a key that has run into the limit. share: its share. open: the full limit. closed: nothing without a majority.',
   default: DEFAULT_ON_PARTITION,
 })
 

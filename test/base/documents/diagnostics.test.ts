@@ -457,7 +457,6 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     `${join(folder, 'requests.yaml')}:1:45`,
     ': begin another scenario',
   ],
-  ['partition_policy_unset', rule(ONE), `${AT}:3:11`, ': write on_partition: fair for an API'],
   [
     'refund_keeps_tokens',
     rule('limits: [{ rate: 3/d }, { algorithm: concurrency, count: 1, expires: 1m }]'),

@@ -161,7 +161,7 @@ describe.each(Object.entries(STORES))('in a split, %s', (_, open) => {
     { nodes: 2, policy: 'fair', limit: 10, before: 4, sides: [6, 6] },
     { nodes: 3, policy: 'share', limit: 10, before: 0, sides: [3, 6] },
     { nodes: 3, policy: 'share', limit: 12, before: 3, sides: [3, 6] },
-    { nodes: 3, policy: 'majority', limit: 10, before: 0, sides: [3, 10] },
+    { nodes: 3, policy: 'fair', limit: 10, before: 0, sides: [10, 10] },
     { nodes: 10, policy: 'share', limit: 20, before: 0, sides: [2, 18] },
   ])(
     'admits $sides of $limit after $before hits, with $nodes nodes and $policy',
@@ -185,7 +185,7 @@ describe.each(Object.entries(STORES))('in a split, %s', (_, open) => {
   )
 
   test('starts no block for a key that has used only its share', async () => {
-    const cluster = await MemoryCluster.start(2, { version: 1, rules: [RULE] })
+    const cluster = await MemoryCluster.start(2, { rules: [{ ...RULE, on_partition: 'share' }] })
     const hit = open(virtualClient(cluster, 0), 6)
     const passes = async () => (await cluster.until(hit('ann'))).passes
     await split(cluster)
