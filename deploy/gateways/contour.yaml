@@ -1,4 +1,5 @@
 # Weir as the rate limit service of Contour. Explained in docs/applications/envoy.md.
+# Contour cannot send an access token, so Weir's chart needs `openAccess: true`.
 apiVersion: projectcontour.io/v1alpha1
 kind: ExtensionService
 metadata: { name: weir, namespace: default }

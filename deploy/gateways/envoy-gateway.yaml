@@ -57,6 +57,8 @@ spec:
             rate_limit_service:
               grpc_service:
                 envoy_grpc: { cluster_name: weir }
+                # Write the access token here: `data.token` of the nodes' Secret.
+                initial_metadata: [{ key: weir-token, value: TOKEN }]
                 # If a node has died, asks the next one. Keep max_interval above the filter's timeout.
                 retry_policy:
                   retry_on: connect-failure

@@ -1,4 +1,5 @@
 # Weir as the rate limit service of kgateway's gateway `http`. Explained in docs/applications/envoy.md.
+# kgateway cannot send an access token, so Weir's chart needs `openAccess: true`.
 apiVersion: gateway.kgateway.dev/v1alpha1
 kind: GatewayExtension
 metadata: { name: weir, namespace: default }

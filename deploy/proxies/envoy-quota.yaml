@@ -68,7 +68,10 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.rate_limit_quota.v3.RateLimitQuotaFilterConfig
                       domain: shop
-                      rlqs_server: { envoy_grpc: { cluster_name: weir } }
+                      rlqs_server:
+                        envoy_grpc: { cluster_name: weir }
+                        # If the node has an access token, give it to Envoy in this variable.
+                        initial_metadata: [{ key: weir-token, value: "%ENVIRONMENT(WEIR_TOKEN)%" }]
                       bucket_matchers:
                         matcher_list:
                           matchers:

@@ -13,7 +13,7 @@ static_resources:
                 # Adds the client's address to X-Forwarded-For. Otherwise clients could choose theirs.
                 use_remote_address: true
                 # Removes what the client says. Its X-Forwarded-For counts if its own address is a trusted
-                # proxy, and it must not choose its priority.
+                # proxy, and it must not choose its priority or an access token.
                 early_header_mutation_extensions:
                   - name: envoy.http.early_header_mutation.header_mutation
                     typed_config:
@@ -22,6 +22,7 @@ static_resources:
                         - remove: x-forwarded-for
                         - remove: weir-priority
                         - remove: weir-compare
+                        - remove: weir-token
                 route_config:
                   virtual_hosts:
                     - name: app
@@ -37,6 +38,9 @@ static_resources:
                       http_service:
                         server_uri: { uri: "http://127.0.0.1:8080", cluster: weir, timeout: 0.75s }
                         path_prefix: /v1/ext-authz
+                        # If the node has an access token, give it to Envoy in this variable.
+                        authorization_request:
+                          headers_to_add: [{ key: weir-token, value: "%ENVIRONMENT(WEIR_TOKEN)%" }]
                         authorization_response:
                           allowed_client_headers_on_success:
                             patterns: [{ exact: ratelimit }, { exact: ratelimit-policy }]

@@ -5,7 +5,7 @@ http:
     app:
       entryPoints: [clients]
       rule: PathPrefix(`/`)
-      middlewares: [own-headers, weir]
+      middlewares: [own-headers, weir, no-token]
       service: app
     weir:
       entryPoints: [weir]
@@ -17,7 +17,15 @@ http:
   middlewares:
     # Clients must not choose their priority.
     own-headers:
-      headers: { customRequestHeaders: { Weir-Priority: "", Weir-Compare: "" } }
+      headers:
+        customRequestHeaders:
+          Weir-Priority: ""
+          Weir-Compare: ""
+          # If the node has an access token, give it to Traefik in this variable.
+          Weir-Token: '{{ env "WEIR_TOKEN" }}'
+    # Keeps it from the app.
+    no-token:
+      headers: { customRequestHeaders: { Weir-Token: "" } }
     weir:
       forwardAuth:
         # Without this query, Traefik sends the client's, which could choose a rule.

@@ -4,6 +4,8 @@
 local WEIR = "http://127.0.0.1:8079/v1/forward-auth"
 -- Longer than the timeouts of the backend "weir" in haproxy.cfg, which apply first.
 local TIMEOUT_MS = 900
+-- If the node has an access token, give it to HAProxy in this variable.
+local TOKEN = os.getenv("WEIR_TOKEN")
 
 -- Headers of the connection or the body, those that are set below, and those of Weir: clients must not
 -- choose their priority.
@@ -12,7 +14,7 @@ local LEFT_OUT = {
   ["host"] = true, ["upgrade"] = true, ["x-forwarded-for"] = true, ["x-forwarded-host"] = true,
   ["x-forwarded-method"] = true, ["x-forwarded-uri"] = true, ["x-original-method"] = true,
   ["x-original-uri"] = true, ["x-original-url"] = true,
-  ["weir-priority"] = true, ["weir-compare"] = true,
+  ["weir-priority"] = true, ["weir-compare"] = true, ["weir-token"] = true,
 }
 
 local KEPT = {
@@ -34,6 +36,7 @@ local function headers_of(txn)
   headers["x-forwarded-uri"] = { txn.f:pathq() }
   headers["x-forwarded-host"] = { txn.f:req_hdr("host") }
   headers["x-forwarded-for"] = { txn.f:src() }
+  if TOKEN then headers["weir-token"] = { TOKEN } end
   return headers
 end
 

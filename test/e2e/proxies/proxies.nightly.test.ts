@@ -1,3 +1,4 @@
+import express from 'express'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { rawExchange } from '../../support/http/raw-exchange.ts'
 import { example } from '../../support/manual/page-examples.ts'
@@ -5,6 +6,7 @@ import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/processes/real-node.ts'
 import { PROXIES } from '../../support/proxies/proxies.ts'
 import { ProxyStand } from '../../support/proxies/proxy-stand.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // Real proxies with the recipes of the repository, in which only addresses and paths are replaced;
 // behind them a real node and an app. Only what a client sees counts.
@@ -147,6 +149,41 @@ describe('no client avoids the limit of the manual', () => {
       await rawExchange(stand.url, `${line} HTTP/1.0\r\nContent-Length: 0\r\n\r\n`)
     }
     expect(stand.reached).toEqual([])
+  })
+})
+
+const LOGIN_RULES = `version: 1
+rules: [{ name: login, match: { path: /login }, key: "{ip}", limits: [{ rate: 5/h }] }]
+`
+
+describe.each(PROXIES)('$name in front of Express', (proxy) => {
+  /** Sends 20 requests to each path. Returns how many reach the handler of `/login`. */
+  async function logins(paths: readonly string[], token?: string): Promise<number> {
+    let handled = 0
+    const app = express().get('/', (_, response) => response.end())
+    app.post('/login', (_, response) => response.json(++handled))
+    const stand = new ProxyStand(proxy, app)
+    onTestFinished(() => stand.stop())
+    await stand.start(LOGIN_RULES, proxy.passesByDefault ? 'alternative' : 'as written', token)
+    const flags = token ? ['--data-token-file', folderOfTest().write('data.token', token)] : []
+    await stand.startNode('n1', ...flags)
+    await within(PATIENCE_MS, async () => (await fetch(stand.url)).ok)
+    for (const path of paths) {
+      for (let time = 0; time < 20; time++) await fetch(stand.url + path, { method: 'POST' })
+    }
+    return handled
+  }
+
+  test('limits each spelling that reaches the handler of a path', async ({ skip }) => {
+    const found = proxy.find()
+    if (found !== true) return skip(found)
+    expect(await logins(['/LOGIN', '/login/', '/login'])).toBe(5)
+  })
+
+  test('asks a node that demands an access token', async ({ skip }) => {
+    const found = proxy.find()
+    if (found !== true) return skip(found)
+    expect(await logins(['/login'], 'a'.repeat(32))).toBe(5)
   })
 })
 

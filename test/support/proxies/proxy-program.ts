@@ -9,8 +9,9 @@ export class Program {
   readonly process: ChildProcess
   #said = ''
 
-  constructor(command: string, words: readonly string[], folder: string) {
-    const env = { ...process.env, HOME: folder, XDG_CONFIG_HOME: folder, XDG_DATA_HOME: folder }
+  constructor(command: string, words: readonly string[], folder: string, variables = {}) {
+    const homes = { HOME: folder, XDG_CONFIG_HOME: folder, XDG_DATA_HOME: folder }
+    const env = { ...process.env, ...homes, ...variables }
     this.process = spawn(command, words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
     for (const stream of [this.process.stdout, this.process.stderr]) {
       stream?.on('data', (bytes: Buffer) => {

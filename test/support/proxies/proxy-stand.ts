@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer, type Server } from 'node:http'
+import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join, resolve } from 'node:path'
 import { freePort } from '../../../bench/harness/program.ts'
@@ -24,14 +24,16 @@ export class ProxyStand {
   nodePort = 0
   readonly #proxy: ProxyProgram
   readonly #cluster = new RealCluster()
-  readonly #app = createApp(this.reached)
+  readonly #app: Server
   #program: Program | undefined
 
-  constructor(proxy: ProxyProgram) {
+  constructor(proxy: ProxyProgram, app?: RequestListener) {
     this.#proxy = proxy
+    this.#app = app === undefined ? createApp(this.reached) : createServer(app)
   }
 
-  async start(rules: string, choice: Choice = 'as written'): Promise<void> {
+  /** @param token The access token that the proxy gets, in the way that its recipe describes. */
+  async start(rules: string, choice: Choice = 'as written', token?: string): Promise<void> {
     await this.#cluster.prepare(rules)
     this.#app.listen(0, '127.0.0.1')
     await once(this.#app, 'listening')
@@ -48,10 +50,13 @@ export class ProxyStand {
     const recipe = (file: string) => {
       const text = readFileSync(join(RECIPES, file), 'utf8')
       const chosen = choice === 'as written' ? text : withAlternative(text)
-      return chosen.replaceAll(/\b(8080|3000|8000|8079)\b/g, (found) => `${ports.get(found)}`)
+      return chosen
+        .replaceAll(/\b(8080|3000|8000|8079)\b/g, (found) => `${ports.get(found)}`)
+        .replace('Weir-Token "";', `Weir-Token "${token ?? ''}";`)
     }
     const { folder } = this.#cluster
-    this.#program = new Program(this.#proxy.command(), this.#proxy.words(folder, recipe), folder)
+    const words = this.#proxy.words(folder, recipe)
+    this.#program = new Program(this.#proxy.command(), words, folder, { WEIR_TOKEN: token })
     await this.#program.listening(port)
     // Traefik listens before it has read its routes.
     const headers = { connection: 'close' }
@@ -60,8 +65,8 @@ export class ProxyStand {
   }
 
   /** Starts a node at the address that the proxy knows. */
-  startNode(name = 'n1'): Promise<RealNode> {
-    return this.#cluster.launch(name, [], ['--listen', `127.0.0.1:${this.nodePort}`])
+  startNode(name = 'n1', ...flags: readonly string[]): Promise<RealNode> {
+    return this.#cluster.launch(name, [], ['--listen', `127.0.0.1:${this.nodePort}`, ...flags])
   }
 
   async stop(): Promise<void> {
