@@ -92,6 +92,36 @@ groups:
           action: "look for nodes that have restarted or are overloaded; the log of the application names the error"
           runbook: docs/operation/alerts.md#weirclientsfailing
 
+      - alert: WeirRuleUnknown
+        # A node has this series only until five minutes after the last such check.
+        expr: group by (job, rule) (rate_limiter_unknown_rule_checks_total > 0)
+        labels: { severity: critical }
+        annotations:
+          summary: Checks name the rule {{ $labels.rule }}, which nodes of {{ $labels.job }} do not have, so onFailure decides them
+          action: "add the rule, or correct its name in the application"
+          runbook: docs/operation/alerts.md#weirruleunknown
+
+      - alert: WeirProxyUntrusted
+        expr: >-
+          sum by (job) (
+            (rate_limiter_untrusted_proxy_requests_total unless last_over_time(rate_limiter_untrusted_proxy_requests_total[1h] offset 3m))
+            or increase(rate_limiter_untrusted_proxy_requests_total[3m])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Applications of {{ $labels.job }} are behind a proxy that they do not trust, so all its visitors share one limit
+          action: "let the application trust its proxy; its log names the setting"
+          runbook: docs/operation/alerts.md#weirproxyuntrusted
+
+      - alert: WeirTokenMissing
+        expr: sum by (job) (rate(rate_limiter_unauthorized_total{reason="missing"}[3m])) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: Callers keep asking {{ $labels.job }} without an access token. A gateway then lets its requests pass without a limit
+          action: "give applications, proxies and gateways the access token"
+          runbook: docs/operation/alerts.md#weirtokenmissing
+
       - alert: WeirSidecarUnused
         # A sidecar gets no checks, and either the average one gets so many that this is no chance, or no
         # running node has ever had one. In a quiet night they have had some, unless all are new.

@@ -43,6 +43,9 @@ const SECONDS = new Map([
 const NODE = 'job="weir",instance="a"'
 const OTHER = 'job="weir",instance="b"'
 const FAILURES = `rate_limiter_client_failures_total{${NODE}}`
+const UNKNOWN_RULE = `rate_limiter_unknown_rule_checks_total{${NODE},rule="renamed"}`
+const UNTRUSTED = `rate_limiter_untrusted_proxy_requests_total{${NODE}}`
+const WITHOUT_TOKEN = `rate_limiter_unauthorized_total{${NODE},reason="missing"}`
 /** One every five minutes. */
 const DAY_OF_SAMPLES = 12 * 24
 
@@ -99,6 +102,27 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     // Old failures, and a scrape that is missing.
     health: { [FAILURES]: '40x16 stale 40x9' },
+  },
+  WeirRuleUnknown: {
+    interval: '1m',
+    fault: { [UNKNOWN_RULE]: '1+1x99' },
+    // The series begins with its only check.
+    otherFaults: [{ [UNKNOWN_RULE]: '_x19 1x9' }],
+    health: { [UNKNOWN_RULE]: '1x9 stale' },
+  },
+  WeirProxyUntrusted: {
+    interval: '1m',
+    fault: { [UNTRUSTED]: '0x18 1x9' },
+    otherFaults: [{ [UNTRUSTED]: '_x19 40x9' }],
+    health: { [UNTRUSTED]: '40x16 stale 40x9' },
+    otherHealth: [{ [UNTRUSTED]: '_x19 0x9' }],
+  },
+  WeirTokenMissing: {
+    interval: '1m',
+    fault: { [WITHOUT_TOKEN]: '0+1x99' },
+    // Somebody has opened the live page.
+    health: { [WITHOUT_TOKEN]: '0x16 1x9' },
+    otherHealth: [{ [WITHOUT_TOKEN]: '0x17 1x9' }],
   },
   WeirSidecarUnused: {
     fault: sidecars('0+10x99', '_x99'),
@@ -225,7 +249,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   WeirStranger: {
     fault: { [`rate_limiter_unauthorized_total{${NODE},reason="wrong"}`]: '0+1x99' },
-    health: { [`rate_limiter_unauthorized_total{${NODE},reason="missing"}`]: '0+1x99' },
+    health: { [`rate_limiter_unauthorized_total{${NODE},reason="wrong"}`]: '9x99' },
   },
 }
 
@@ -320,6 +344,24 @@ describe('each alert', () => {
       promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
     },
   )
+
+  test('for an unknown rule names the rule', ({ skip }) => {
+    if (found !== true) return skip(found)
+    const { annotations } = alerts.find(({ alert }) => alert === 'WeirRuleUnknown') as Alert
+    const summary =
+      'Checks name the rule renamed, which nodes of weir do not have, so onFailure decides them'
+    const exp_labels = { job: 'weir', rule: 'renamed', severity: 'critical' }
+    const exp_alerts = [{ exp_labels, exp_annotations: { ...annotations, summary } }]
+    const example = {
+      input_series: [{ series: UNKNOWN_RULE, values: '1x9' }],
+      alert_rule_test: [{ eval_time: '1m', alertname: 'WeirRuleUnknown', exp_alerts }],
+    }
+    const suite = {
+      rule_files: [write('alerts.yml', text)],
+      tests: [{ interval: '1m', ...example }],
+    }
+    promtool('test', 'rules', write('unknown-rule.yml', stringify(suite)))
+  })
 
   test.each(alerts)('$alert has a runbook', ({ alert, annotations }) => {
     expect(annotations.runbook).toBe(`docs/operation/alerts.md#${alert.toLowerCase()}`)
