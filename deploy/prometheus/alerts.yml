@@ -98,7 +98,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Checks name the rule {{ $labels.rule }}, which nodes of {{ $labels.job }} do not have, so onFailure decides them
-          action: "add the rule, or correct its name in the application"
+          action: "restore the rule, or correct its name in the applications"
           runbook: docs/operation/alerts.md#weirruleunknown
 
       - alert: WeirProxyUntrusted

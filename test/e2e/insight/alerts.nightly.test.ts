@@ -5,6 +5,7 @@ import { setTimeout as after } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { findProgram } from '../../../bench/harness/program.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
+import { FAILURES_PATH } from '../../../src/protocols/http/failure-report.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../../../src/protocols/server/resource-limits.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import { KEYS, startRollout } from '../../support/limits/rollouts.ts'
@@ -191,6 +192,25 @@ const FAULTS: Readonly<Record<string, () => Promise<Repair>>> = {
     return async () => {
       await load()
       await client.close()
+    }
+  },
+  async WeirRuleUnknown() {
+    await check(nodeAt(2), { rule: 'renamed', key: 'a' })
+    return () => restart()
+  },
+  async WeirProxyUntrusted() {
+    const body = JSON.stringify({ count: 0, untrustedProxy: 1 })
+    await fetch(nodeAt(0).url + FAILURES_PATH, { method: 'POST', headers: HEADERS, body })
+    return async () => undefined
+  },
+  async WeirTokenMissing() {
+    const file = join(cluster.folder, 'data.token')
+    writeFileSync(file, 'x'.repeat(40), { mode: 0o600 })
+    await restart('--data-token-file', file)
+    const load = repeat(200, () => check(nodeAt(2), { rule: 'demo', key: 'a' }))
+    return async () => {
+      await load()
+      await restart()
     }
   },
   async WeirSidecarUnused() {
