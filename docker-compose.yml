@@ -1,14 +1,14 @@
 # Three Weir nodes, Prometheus, Alertmanager and Grafana on one machine; see docs/operation/docker.md.
 #
-# Once, build the image and make the cluster key that all nodes share:
+# Once, make the cluster key that all nodes share, and the access token of their callers:
 #
-#   docker compose build
-#   docker run --rm weir:local keygen > deploy/secret.key
+#   openssl genrsa 2048 > deploy/secret.key
+#   openssl rand -hex 32 > deploy/data.token
 #
 # Then start everything, ask a node, and look at http://127.0.0.1:3000:
 #
-#   docker compose up --detach
-#   curl -i 'http://127.0.0.1:8081/v1/gate?rule=login&key=ada'
+#   docker compose up --build --detach
+#   curl -i -H "Weir-Token: $(cat deploy/data.token)" 'http://127.0.0.1:8081/v1/gate?rule=login&key=ada'
 
 x-guarded: &guarded
   restart: unless-stopped
@@ -19,6 +19,7 @@ x-guarded: &guarded
 x-weir-environment: &weir-environment
   WEIR_PEER_LISTEN: 0.0.0.0:4001
   WEIR_SECRET_FILE: /run/secrets/cluster-key
+  WEIR_DATA_TOKEN_FILE: /run/secrets/data-token
   # A node ignores itself among the seeds, so the list is the same for all.
   WEIR_SEEDS: weir-1:4001,weir-2:4001,weir-3:4001
   # A node that is ready before it has found the others admits each limit a second time.
@@ -27,7 +28,8 @@ x-weir-environment: &weir-environment
   # Tables of the two demonstration rules: 500,000 keys · 2 · 132 bytes = 132 MB of the memory below.
   WEIR_KEYS_MAX: "500000"
 
-x-rules: &rules ./deploy/rules.yaml:/etc/weir/rules.yaml:ro
+# The folder, because a mount of the file would keep the old rules when an editor replaces it.
+x-rules: &rules ./deploy:/etc/weir:ro
 
 x-weir: &weir
   <<: *guarded
@@ -36,7 +38,7 @@ x-weir: &weir
   pids_limit: 128
   # A node transfers its keys and ends by itself within 20 s.
   stop_grace_period: 25s
-  secrets: [cluster-key]
+  secrets: [cluster-key, data-token]
 
 services:
   # The service names are the nodes' names in DNS: they stay when an address changes.
@@ -116,6 +118,8 @@ services:
 secrets:
   cluster-key:
     file: ./deploy/secret.key
+  data-token:
+    file: ./deploy/data.token
 
 # Each node's identity in its own volume: a node that comes back takes its old place on the ring.
 volumes:

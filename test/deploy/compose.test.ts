@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { dirname } from 'node:path/posix'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
@@ -59,8 +60,13 @@ describe.each(nodes)('the node %s of the compose file', (name, service) => {
     })
     expect(service).toMatchObject({
       ports: [expect.stringMatching(/:8080$/)],
-      volumes: [`${name}:${options.dataDir}`, `${RULES_FILE}:${options.rules}:ro`],
-      secrets: [options.secretFile?.replace('/run/secrets/', '')],
+      volumes: [
+        `${name}:${options.dataDir}`,
+        `${dirname(RULES_FILE)}:${dirname(options.rules ?? '')}:ro`,
+      ],
+      secrets: [options.secretFile, options.dataTokenFile].map((path) =>
+        path?.replace('/run/secrets/', ''),
+      ),
     })
   })
 
@@ -75,6 +81,14 @@ describe.each(nodes)('the node %s of the compose file', (name, service) => {
 describe('the files for Docker', () => {
   test('have three nodes', () => {
     expect(names).toEqual(['weir-1', 'weir-2', 'weir-3'])
+  })
+
+  test('have an image that starts only with credentials or the choice to need none', () => {
+    const load = (more: object) => () =>
+      loadConfiguration({ flags: {}, variables: { ...imageVariables, WEIR_RULES: 'a', ...more } })
+    expect(load({})).toThrow(/data_token_missing/)
+    expect(load({ WEIR_DATA_TOKEN_FILE: 'a' })).not.toThrow()
+    expect(load({ WEIR_OPEN_ACCESS: 'true' })).not.toThrow()
   })
 
   test('have no configs, which older versions of Compose do not mount', () => {
@@ -118,8 +132,8 @@ describe('the files for Docker', () => {
     for (const path of importsOf('scripts/bundle.mjs')) expect(dockerfile).toContain(` ${path} `)
   })
 
-  test('keep the key of the cluster out of the history', () => {
-    const file = compose.secrets['cluster-key'].file
+  test.each(['cluster-key', 'data-token'])('keep the %s out of the history', (name) => {
+    const { file } = compose.secrets[name]
     expect(spawnSync('git', ['check-ignore', '--quiet', '--no-index', file]).status).toBe(0)
   })
 })

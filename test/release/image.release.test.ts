@@ -119,6 +119,7 @@ describe.skipIf(missing !== undefined)('a cluster of the image', () => {
       SEEDS: NAMES.map((node) => `${node}:4001`).join(),
       SECRET_FILE: '/etc/weir/secret.key',
       RULES: '/etc/weir/rules.yaml',
+      OPEN_ACCESS: 'true',
     }
     const variables = Object.entries(settings).map(([option, value]) => `WEIR_${option}=${value}`)
     const files = ['rules.yaml', 'secret.key'].map(

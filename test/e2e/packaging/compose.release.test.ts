@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, chownSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Docker } from '../../deploy/docker.ts'
@@ -15,6 +15,7 @@ const PORTS = [8081, 8082, 8083]
 const MS_PER_TOKEN = 12_000
 const BUILD_MS_MAX = 20 * 60_000
 const secretFile = join(docker.project, 'deploy/secret.key')
+const tokenFile = join(docker.project, 'deploy/data.token')
 const rulesFile = join(docker.project, 'deploy/rules.yaml')
 const waiting = { timeout: 60_000, interval: 500 }
 
@@ -23,7 +24,7 @@ describe.skipIf(missing !== undefined)('the compose file', { timeout: 180_000 },
     await docker.prepare()
     // Without a registry, there is no image of Grafana.
     const services = 'weir-1 weir-2 weir-3 prometheus alertmanager'
-    await docker.shell(example(PAGE, 'sh', 'compose build').replace('--detach', `$& ${services}`))
+    await docker.shell(example(PAGE, 'sh', 'compose up').replace('--detach', `$& ${services}`))
   }, BUILD_MS_MAX)
   afterAll(() => docker.remove(), 120_000)
 
@@ -41,6 +42,18 @@ describe.skipIf(missing !== undefined)('the compose file', { timeout: 180_000 },
 
   test('has one limit for all nodes', async () => {
     expect(await admitted('bob', 12, PORTS)).toBe(5)
+  })
+
+  test('refuses callers without the access token, except for probes and metrics', async () => {
+    const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:8081${path}`)).status
+    const paths = ['/v1/gate?rule=login&key=eve', '/readyz', '/metrics']
+    expect(await Promise.all(paths.map(statusOf))).toEqual([401, 200, 200])
+    expect(await inNode('weir', 'check', '--rule', 'login', '--key', 'eve')).toContain('allowed')
+  })
+
+  test('has an image that names the choice if it has no credentials', async () => {
+    const start = docker.run('run', '--rm', 'weir:local')
+    await expect(start).rejects.toThrow(/data_token_missing.*--data-token-file.*--open-access/s)
   })
 
   test('has rules that can be checked', async () => {
@@ -134,9 +147,10 @@ function testFaults(): void {
     await expectUsedUp(keys, PORTS)
   })
 
-  test('applies rules that are edited in place', async () => {
+  test('applies rules whose file an editor has replaced', async () => {
     const rules = readFileSync(rulesFile, 'utf8')
-    writeFileSync(rulesFile, rules.replace('rate: 5/m, burst: 5', 'rate: 3/m, burst: 3'))
+    writeFileSync(`${rulesFile}.new`, rules.replace('rate: 5/m, burst: 5', 'rate: 3/m, burst: 3'))
+    renameSync(`${rulesFile}.new`, rulesFile)
     let key = 0
     await vi.waitFor(async () => expect(await admitted(`edit-${++key}`, 5, PORTS)).toBe(3), waiting)
     // The other nodes may read the file a moment later than the owner of that key.
@@ -159,7 +173,8 @@ function testFaults(): void {
 }
 
 function get(port: number, path: string): Promise<Response> {
-  return fetch(`http://127.0.0.1:${port}${path}`, { signal: AbortSignal.timeout(5_000) })
+  const headers = { 'weir-token': readFileSync(tokenFile, 'utf8').trim() }
+  return fetch(`http://127.0.0.1:${port}${path}`, { headers, signal: AbortSignal.timeout(5_000) })
 }
 
 /** How many of these checks are admitted. The ports are asked in turn. */
