@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { folderOfTest } from '../support/temporary-folder.ts'
@@ -10,16 +10,31 @@ const PACKAGED = readRepositoryFile('deploy/packages/weir.yaml')
 const onLinux = test.runIf(process.platform === 'linux')
 
 /** Runs the script of the packages in a folder, without its commands that change the system. */
-function optionsAfter(step: 'installation' | 'update', options: string): string {
-  const folder = folderOfTest()
-  const file = folder.write('weir.yaml', options)
-  if (step === 'update') folder.write('secret.key', '')
+function install(folder: string): void {
   const script = readRepositoryFile('deploy/packages/installed.sh')
-    .replaceAll('/etc/weir', dirname(file))
+    .replaceAll('/etc/weir', folder)
     .replace(/systemd-sysusers|systemctl|chown|weir keygen/g, 'true')
   execFileSync('sh', ['-c', script])
+}
+
+function optionsAfter(step: 'installation' | 'update', options: string): string {
+  const { folder, write } = folderOfTest()
+  const file = write('weir.yaml', options)
+  if (step === 'update') write('secret.key', '')
+  install(folder)
   return readFileSync(file, 'utf8')
 }
+
+onLinux('an installation has a private access token, which an update keeps', () => {
+  const { folder } = folderOfTest()
+  const file = join(folder, 'data.token')
+  install(folder)
+  const token = readFileSync(file, 'utf8')
+  expect(token).toMatch(/^[\da-f]{64}\n$/)
+  expect(statSync(file).mode & 0o777).toBe(0o600)
+  install(folder)
+  expect(readFileSync(file, 'utf8')).toBe(token)
+})
 
 onLinux('a new installation waits for its seeds, as the checklist demands', () => {
   const options = parse(optionsAfter('installation', PACKAGED))
