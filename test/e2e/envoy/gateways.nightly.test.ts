@@ -14,6 +14,7 @@ import {
   readGatewayRecipe,
 } from '../../support/proxies/gateway-recipe.ts'
 import { Program } from '../../support/proxies/proxy-program.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // A real Envoy with the cluster and the filter that the recipes add, in front of a real node.
 
@@ -58,8 +59,10 @@ describe.each(['istio', 'envoy-gateway'])('the recipe for %s', (name) => {
     skip,
   }) => {
     if (found !== true) return skip(found)
-    const node = await cluster.launch('n1', [], ['--rls', `127.0.0.1:${ports.node}`])
-    await startEnvoy(readGatewayRecipe(name))
+    const token = 'a'.repeat(32)
+    const access = ['--data-token-file', folderOfTest().write('data.token', token)]
+    const node = await cluster.launch('n1', [], ['--rls', `127.0.0.1:${ports.node}`, ...access])
+    await startEnvoy(readGatewayRecipe(name, (text) => text.replace('TOKEN', token)))
     await within(PATIENCE_MS, async () => (await request()).headers.has('x-ratelimit-limit'), 200)
     let refused = await request()
     // On a busy machine, some requests pass without an answer.
