@@ -8,10 +8,10 @@ import { pack, root, run } from './release/tools.mjs'
 
 const INTRODUCTION = `# Three Weir nodes for a namespace, rendered from the Helm chart.
 #
-# Once, make the key that all nodes share. No node starts without it:
+# Once, make the cluster key, and the access token that callers send. No node starts without them:
 #
 #   weir keygen --out secret.key
-#   kubectl create secret generic weir-cluster-key --from-file=secret.key
+#   kubectl create secret generic weir-cluster-key --from-file=secret.key --from-literal=data.token="$(openssl rand -hex 32)"
 #
 # Then, with an image that your cluster can pull:
 #

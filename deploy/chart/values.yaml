@@ -26,7 +26,6 @@ replicas: 3
 # A change reaches the nodes within a minute or two, and they apply it while they run.
 # rules:
 #   version: 1
-#   defaults: { on_partition: fair }
 #   rules: [{ name: per-user, limits: [{ rate: 100/m }], overshoot: 25% }]
 
 # A Job runs `weir rules check` before each installation and upgrade, which fails if the rules are invalid.
@@ -36,10 +35,15 @@ checkRules: true
 # The Secret with `secret.key`, which `weir keygen` makes. Default: the name of the release and
 # `-cluster-key`, such as `weir-cluster-key`. The chart never writes it. Change the cluster key with
 # `weir keyring`: running nodes apply that.
+# Separate nodes also need `data.token` there: the access token that applications, proxies, gateways and Redis
+# clients send. Sidecars need none, and neither do nodes with `tls.requireClientCertificate`.
 secretName: ""
 
-# Addresses and networks of your ingress, such as [10.244.0.0/16]. Without them, all its clients have
-# the same `{ip}`, and `weir doctor` warns. Each pod in these networks can choose the address of a client.
+# Separate nodes demand no access token: each pod that reaches them can use up, refund and read any key.
+# For gateways that cannot send one, such as Contour and kgateway.
+openAccess: false
+
+# Addresses and networks of the proxies before the one that asks Weir, such as a load balancer or a CDN.
 trustedProxies: []
 
 # For the ports of clients and gateways. Nodes always encrypt what they send to each other.
@@ -73,7 +77,7 @@ volumeMounts: []
 # Port 6380, for Redis clients (docs/applications/redis.md). A rule must have `limits_from_request: true`.
 redis:
   enabled: false
-  # A Secret with `redis.token`, the access tokens that clients need as a password.
+  # A Secret with `redis.token`: passwords of Redis clients, in place of `data.token`.
   tokenSecretName: ""
 
 # Port 8081, for Envoy and its gateways (docs/applications/envoy.md). Only these namespaces reach it.

@@ -5,7 +5,7 @@ import { commitMissing, commitOf, PREVIOUS_RELEASE } from '../e2e/upgrade/releas
 import { repository } from '../support/repository-copy.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { renderApplication } from './application-chart.ts'
-import { HELM_MS_MAX, missingHelm, RenderedChart } from './chart.ts'
+import { HELM_MS_MAX, missingHelm, type PodVariable, RenderedChart } from './chart.ts'
 
 // The chart of the previous release and this one get the same values. The changelog names each difference.
 
@@ -33,14 +33,20 @@ const SETTINGS: readonly object[] = [
   { networkPolicy: { enabled: false }, volumes: [{ name: 'a', secret: { secretName: 'a' } }] },
 ]
 
-test.for(SETTINGS)('separate nodes with %j render as before', (values) => {
-  for (const mode of ['cluster', 'daemonset']) {
-    const all = Object.entries({ ...values, mode })
-    const settings = all.map(([name, value]) => `${name}=${JSON.stringify(value)}`)
-    const [now, before] = [new RenderedChart(settings), new RenderedChart(settings, RELEASED)]
-    expect([now.manifests, now.hooks]).toEqual([before.manifests, before.hooks])
-  }
-})
+test.for(SETTINGS)(
+  'separate nodes with %j render as before, but for their access token',
+  (values) => {
+    for (const mode of ['cluster', 'daemonset']) {
+      const all = Object.entries({ ...values, mode })
+      const settings = all.map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+      const [now, before] = [new RenderedChart(settings), new RenderedChart(settings, RELEASED)]
+      const { spec } = now.find('DaemonSet') ?? now.get('StatefulSet')
+      const [node] = spec.template.spec.containers
+      node.env = node.env.filter(({ name }: PodVariable) => name !== 'WEIR_DATA_TOKEN_FILE')
+      expect([now.manifests, now.hooks]).toEqual([before.manifests, before.hooks])
+    }
+  },
+)
 
 test.for(SETTINGS)('a sidecar with %j renders as before', (values) => {
   const text = JSON.stringify({ ...values, sidecar: { applicationPorts: [3000] } }).slice(1, -1)

@@ -48,6 +48,51 @@ test.for(['cluster', 'daemonset'])('nodes of a %s wait for their seeds', (mode) 
   expect(render({ mode }).options.waitForSeeds).toBe(true)
 })
 
+test.for(['cluster', 'daemonset'])(
+  'nodes of a %s demand the access token of their Secret',
+  (mode) => {
+    const { chart, options, container, pod } = render({ mode })
+    expect(options).toMatchObject({
+      dataTokenFile: '/run/secrets/weir/data.token',
+      openAccess: false,
+    })
+    const mount = { name: 'cluster-key', mountPath: '/run/secrets/weir', readOnly: true }
+    expect(container.volumeMounts).toContainEqual(mount)
+    expect(pod.volumes[0]).toMatchObject({
+      name: mount.name,
+      secret: { secretName: 'weir-cluster-key' },
+    })
+    // So a new rendering changes no access token.
+    expect(chart.manifests.map(({ kind }) => kind)).not.toContain('Secret')
+    expect(render({ mode }).chart.text).toBe(chart.text)
+  },
+)
+
+test('other credentials or `openAccess` replace that access token, and a sidecar has none', () => {
+  const tokenFileOf = (values: Record<string, unknown>) => render(values).options.dataTokenFile
+  expect(tokenFileOf({ 'env.WEIR_DATA_TOKEN_FILE': '/own' })).toBe('/own')
+  expect(tokenFileOf({ tls: { secretName: 'a', requireClientCertificate: true } })).toBeNull()
+  expect(render({ openAccess: true }).options).toMatchObject({
+    openAccess: true,
+    dataTokenFile: null,
+  })
+  expect(renderApplication('sidecar: { applicationPorts: [] }').text).not.toMatch(
+    /TOKEN|OPEN_ACCESS/,
+  )
+})
+
+test('gateways and Redis clients do not begin to need an own access token in silence', () => {
+  const own = { 'env.WEIR_DATA_TOKEN_FILE': '/own' }
+  const rules =
+    'version: 1\nrules: [{ name: a, limits: [{ rate: 1/s }], limits_from_request: true }]'
+  for (const listener of [{ 'rls.enabled': true }, { 'redis.enabled': true, rules }]) {
+    expect(() => render({ ...own, ...listener })).toThrow(/Give it to them.*openAccess/)
+    const moved = { 'env.WEIR_DATA_TOKEN_FILE': '/run/secrets/weir/data.token' }
+    expect(render({ ...moved, ...listener }).options.dataTokenFile).toMatch(/data\.token$/)
+  }
+  expect(() => render({ ...own, openAccess: true })).toThrow('openAccess: remove it')
+})
+
 test('the values of the manual for gateways open the listener for Envoy', () => {
   const { chart, options } = render(parse(example('docs/applications/envoy.md', 'yaml', 'rls:')))
   expect(JSON.stringify(options.rls)).toContain('8081')

@@ -5,6 +5,7 @@
 {{- end }}
 {{- range $variable, $value := dict
   "WEIR_LISTEN" "sidecar.port"
+  "WEIR_OPEN_ACCESS" "openAccess"
   "WEIR_REDIS" "redis.enabled"
   "WEIR_REDIS_TOKEN_FILE" "redis.tokenSecretName"
   "WEIR_RLS" "rls.enabled"
@@ -65,6 +66,44 @@
 {{- end }}
 {{- if and (eq .Values.mode "sidecar") .Values.networkPolicy.enabled (not (hasKey .Values.sidecar "applicationPorts")) }}
 {{- fail "sidecar.applicationPorts: list the ports of your application, such as [3000], because the network policy closes all others of its pods. [] if it has none, or a policy of its own opens them" }}
+{{- end }}
+{{- include "weir.checkAccess" . }}
+{{- include "weir.checkMode" . }}
+{{- end }}
+
+{{- /* Nodes must not demand an access token before their callers have it. */}}
+{{- define "weir.checkAccess" }}
+{{- $name := include "weir.secretName" . }}
+{{- if include "weir.hasToken" . }}
+{{- /* `helm template` finds no Secret. Then the first new pod does not start, and the others stay. */}}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- if and $secret (not ($secret.data | default dict | dig "data.token" "")) }}
+{{- $patch := `"{\"stringData\":{\"data.token\":\"$(openssl rand -hex 32)\"}}"` }}
+{{- fail (printf "the Secret %s has no access token. Add one, give it to all applications, proxies and gateways, and then repeat this command:\n  kubectl patch secret %s --namespace %s --patch %s\nOr set `openAccess: true`, so that each pod that reaches the nodes can use up, refund and read any key" $name $name .Release.Namespace $patch) }}
+{{- end }}
+{{- else if and .Values.env.WEIR_DATA_TOKEN_FILE (not .Values.tls.requireClientCertificate) }}
+{{- if or .Values.rls.enabled (and .Values.redis.enabled (not .Values.redis.tokenSecretName)) }}
+{{- fail (printf "env.WEIR_DATA_TOKEN_FILE: gateways and Redis clients must send this access token, too. Give it to them, put it into the Secret %s as `data.token`, and set the variable to %s. Or remove the variable, and set `openAccess: true`" $name (include "weir.tokenFile" .)) }}
+{{- end }}
+{{- end }}
+{{- if and .Values.openAccess .Values.env.WEIR_DATA_TOKEN_FILE }}
+{{- fail "openAccess: remove it, or remove env.WEIR_DATA_TOKEN_FILE, which demands an access token" }}
+{{- end }}
+{{- end }}
+
+{{- /* The nodes of another mode would not get the counts. The Services show the mode that runs. */}}
+{{- define "weir.checkMode" }}
+{{- $name := include "weir.name" . }}
+{{- if lookup "v1" "Service" .Release.Namespace (printf "%s-peers" $name) }}
+{{- $running := "sidecar" }}
+{{- with (lookup "v1" "Service" .Release.Namespace $name).spec }}
+{{- if eq (toString (.selector).app) $name }}
+{{- $running = eq (toString .internalTrafficPolicy) "Local" | ternary "daemonset" "cluster" }}
+{{- end }}
+{{- end }}
+{{- if ne $running .Values.mode }}
+{{- fail (printf "mode: this release runs as `%s`, and a change would lose its counts. Install a second release and restore a backup there (docs/operation/kubernetes.md#from-sidecars-to-separate-nodes), or uninstall this one first" $running) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

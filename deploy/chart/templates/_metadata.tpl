@@ -5,6 +5,10 @@
 {{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" }}
 {{- end }}
 
+{{- define "weir.secretName" -}}
+{{ .Values.secretName | default (printf "%s-cluster-key" (include "weir.name" .)) }}
+{{- end }}
+
 {{- define "weir.labels" -}}
 {{- $own := dict "app" (include "weir.name" .) "app.kubernetes.io/name" "weir" "app.kubernetes.io/instance" .Release.Name }}
 {{- merge $own .Values.commonLabels | toYaml }}

@@ -82,7 +82,7 @@
 {{- $volume := ternary "weir-" "" (eq .Values.mode "sidecar") -}}
 # 292 is 0444, because the node's group can be that of an application.
 - name: {{ $volume }}cluster-key
-  secret: { secretName: {{ .Values.secretName | default (printf "%s-cluster-key" $name) }}, defaultMode: 292 }
+  secret: { secretName: {{ include "weir.secretName" . }}, defaultMode: 292 }
 - { name: {{ $volume }}rules, configMap: { name: {{ $name }}-rules } }
 {{- if and .Values.redis.enabled .Values.redis.tokenSecretName }}
 - { name: {{ $volume }}redis-token, secret: { secretName: {{ .Values.redis.tokenSecretName }}, defaultMode: 292 } }

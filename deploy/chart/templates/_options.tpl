@@ -35,6 +35,11 @@
 {{- range $variable, $value := .Values.env }}
 {{- $_ := set $options $variable $value }}
 {{- end }}
+{{- if .Values.openAccess }}
+{{- $_ := set $options "WEIR_OPEN_ACCESS" true }}
+{{- else if not (or (eq .Values.mode "sidecar") $options.WEIR_DATA_TOKEN_FILE $options.WEIR_TLS_CLIENT_CA) }}
+{{- $_ := set $options "WEIR_DATA_TOKEN_FILE" (include "weir.tokenFile" .) }}
+{{- end }}
 {{- /* A monitor needs that listener, even if probes do not. */}}
 {{- if and (eq .Values.mode "sidecar") .Values.monitoring.serviceMonitor (eq (toString ($options.WEIR_RLS_METRICS | default "none")) "none") }}
 {{- $_ := set $options "WEIR_RLS_METRICS" $ofPod }}
@@ -43,6 +48,14 @@
 {{- if eq (toJson $options.WEIR_MODE) "false" }}{{ $_ := set $options "WEIR_MODE" "off" }}{{ end }}
 {{- if eq .Values.mode "sidecar" }}{{ $_ := unset $options "WEIR_DRAIN_MS" }}{{ end }}
 {{- toJson $options }}
+{{- end }}
+
+{{- /* The user writes the access token. One from the chart would change with each `helm template`. */}}
+{{- define "weir.tokenFile" }}/run/secrets/weir/data.token{{ end }}
+
+{{- /* Not empty if the nodes read their access token from the Secret with the cluster key. */}}
+{{- define "weir.hasToken" -}}
+{{- if eq (toString (include "weir.options" . | fromJson).WEIR_DATA_TOKEN_FILE) (include "weir.tokenFile" .) }}true{{ end }}
 {{- end }}
 
 {{- /* Not empty if the port for checks has TLS, by `tls` or by `env`. */}}

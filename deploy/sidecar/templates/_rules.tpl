@@ -5,5 +5,4 @@ rules:
   - name: per-user
     limits: [{ rate: 100/m }]
     overshoot: 25%
-    on_partition: fair
 {{ end }}

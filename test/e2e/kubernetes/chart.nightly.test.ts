@@ -18,7 +18,7 @@ import { mainCases, runsAllCases } from '../../support/main-cases.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { Authority } from '../../support/network/certificates.ts'
 import { repository } from '../../support/repository-copy.ts'
-import { checkOf, type Reply, send, underLoad } from './client.ts'
+import { checkOf, type Reply, send, TOKEN, underLoad } from './client.ts'
 import { Cluster } from './cluster.ts'
 import { startWithWeir } from './images.ts'
 import { PAUSE_IMAGE } from './machine.ts'
@@ -83,7 +83,7 @@ async function deploySidecars(
   await release.rolledOut('deployment/shop')
 }
 
-// The first five groups run alone: they disturb the cluster, or count on answers that are not late.
+// The first six groups run alone: they disturb the cluster, or count on answers that are not late.
 describe('restarts', LONG, () => {
   test.for(mainCases(1, ['cluster', 'daemonset']))(
     'a rolling restart in mode %s fails no check and keeps the counts',
@@ -108,11 +108,51 @@ describe('restarts', LONG, () => {
   )
 })
 
+describe('an upgrade of nodes without an access token', LONG, () => {
+  test('is refused until callers can have one, and then fails no check', async (context) => {
+    const release = await Release.prepare(cluster, context)
+    const values = `${RULES}replicas: 2\n`
+    const withoutToken = JSON.stringify({ data: { 'data.token': null } })
+    await release.kubectl('patch', 'secret/weir-cluster-key', `--patch=${withoutToken}`)
+    await release.upgrade(`${values}openAccess: true`)
+    expect(await release.admitted('a')).toBe(100)
+    const url = await release.url()
+    const statusOfStranger = async () => {
+      const [reply] = await send(cluster.machines[0], [{ url: `${url}/v1/gate?rule=slow&key=b` }])
+      return reply?.status
+    }
+    expect(await statusOfStranger()).toBe(204)
+
+    const replies = await underLoad(cluster.machines[0], checkOf(url, 'slow', 'load'), async () => {
+      const { status, stderr } = await attempt(release.upgradeCommand(), values)
+      expect(status).toBe(1)
+      expect(stderr).toMatch(/has no access token.*openAccess: true/s)
+      await release.shell(lineOf(stderr, 'kubectl patch'))
+      await release.upgrade(values)
+    })
+    expect(replies.length).toBeGreaterThan(200)
+    expect(failuresIn(replies)).toEqual([])
+    expect(await release.admitted('a')).toBe(0)
+    expect(await statusOfStranger()).toBe(401)
+
+    for (const mode of ['daemonset', 'sidecar']) {
+      const changed = `${values}mode: ${mode}\nsidecar: { applicationPorts: [] }`
+      const { stderr } = await attempt(release.upgradeCommand(), changed)
+      expect(stderr).toContain('this release runs as `cluster`')
+    }
+  })
+})
+
 describeBeforeRelease('fleets', LONG, () => {
   test('sidecars are deployed, scaled in and deleted by force: no count is lost, no alert stays', async (context) => {
     const release = await Release.prepare(cluster, context)
     // The test sends its checks from outside the pods.
-    await deploySidecars(release, 9, `${RULES}resources: { requests: { cpu: 50m } }`, ':8080')
+    await deploySidecars(
+      release,
+      9,
+      `${RULES}openAccess: true\nresources: { requests: { cpu: 50m } }`,
+      ':8080',
+    )
     const pods = () => release.pods('weir=weir')
     const admitted = async () => release.admitted('a', (await pods())[0]?.url)
     const settle = async (replicas: number) => {
@@ -347,6 +387,8 @@ describeBeforeRelease('the cluster key', LONG, () => {
     expect(keys).toHaveLength(1)
     expect(keys).not.toEqual(before.keys)
     expect(await containers()).toBe(before.containers)
+    const token = ['get', 'secret/weir-cluster-key', '--output=jsonpath={.data.data\\.token}']
+    expect(atob(await release.kubectl(...token))).toBe(TOKEN)
     expect(await release.admitted('a')).toBe(0)
     expect(await release.admitted('b')).toBe(100)
 
@@ -357,7 +399,13 @@ describeBeforeRelease('the cluster key', LONG, () => {
     symlinkSync(join(repository, 'deploy'), join(folder, 'deploy'))
     symlinkSync('counts.backup', join(folder, 'last.backup'))
     writeFileSync(join(folder, 'weir.yaml'), `${RULES}replicas: 2`)
-    await shell(example(RECOVERY_PAGE, 'sh', 'helm upgrade'))
+    writeFileSync(join(folder, 'data.token'), TOKEN)
+    await shell(
+      example(RECOVERY_PAGE, 'sh', 'helm upgrade').replace(
+        'secret.key',
+        '$& --from-file=data.token',
+      ),
+    )
     await shell(example(RECOVERY_PAGE, 'sh', 'kubectl exec'))
     const [pod] = await release.pods()
     expect(await release.admitted('a', pod?.url)).toBe(0)
@@ -435,12 +483,12 @@ describeBeforeRelease('values', { ...LONG, concurrent: true }, () => {
     },
   )
 
-  test('clients behind a trusted proxy have their own limits', async (context) => {
+  test('clients behind a proxy with the access token have their own limits', async (context) => {
     const { expect } = context
     const release = await Release.prepare(cluster, context)
     const admittedClients = async () => {
       const url = `${await release.url()}/v1/forward-auth`
-      const original = { 'x-forwarded-method': 'GET', 'x-forwarded-uri': '/' }
+      const original = { 'x-forwarded-method': 'GET', 'x-forwarded-uri': '/', 'weir-token': TOKEN }
       const requests = Array.from({ length: 20 }, (_, index) => {
         return { url, headers: { ...original, 'x-forwarded-for': `192.0.2.${index + 1}` } }
       })
@@ -448,9 +496,6 @@ describeBeforeRelease('values', { ...LONG, concurrent: true }, () => {
       return replies.filter(({ status }) => status >= 200 && status < 300).length
     }
     await release.upgrade(`${RULES}replicas: 1`, NO_DRAIN)
-    await expect.poll(admittedClients, SLOWLY).toBe(5)
-    expect(await release.doctor('weir-0')).toMatchObject({ proxies: 'warn' })
-    await release.upgrade(`${RULES}replicas: 1\ntrustedProxies: [10.0.0.0/8]`, NO_DRAIN)
     await expect.poll(admittedClients, SLOWLY).toBe(20)
     expect(await release.doctor('weir-0')).toMatchObject({ proxies: 'pass' })
   })
@@ -465,7 +510,11 @@ describe.concurrent('the manual', LONG, () => {
     symlinkSync(join(repository, 'deploy'), join(folder, 'deploy'))
     const values = example(PAGE, 'yaml', '# weir.yaml').replace('mode: sidecar', 'mode: cluster')
     writeFileSync(join(folder, 'weir.yaml'), values)
-    await release.shell(example(PAGE, 'sh', 'helm upgrade'), folder)
+    const lines = example(PAGE, 'sh', 'helm upgrade')
+    await release.shell(
+      lines.replace(/kubectl create.*\n/, () => example(PAGE, 'sh', 'data.token')),
+      folder,
+    )
     expect(await release.readyPods()).toBe(3)
     const url = await release.url()
     await expect.poll(() => release.check(url, 'per-user'), SLOWLY).toMatchObject({ allowed: true })

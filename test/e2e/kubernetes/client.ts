@@ -21,8 +21,11 @@ export interface Reply {
   readonly sentMs: number
 }
 
+/** The access token of separate nodes. */
+export const TOKEN = 'of-the-tests'.repeat(3)
+
 export function checkOf(url: string, rule: string, key: string): Request {
-  const headers = { 'content-type': 'application/json' }
+  const headers = { 'content-type': 'application/json', 'weir-token': TOKEN }
   return { url: `${url}/v1/check`, headers, body: JSON.stringify({ rule, key }) }
 }
 

@@ -34,15 +34,18 @@ beforeEach(({ skip }) => {
   if (missing !== undefined) skip(`no Kubernetes: ${missing}`)
 })
 
-/** Follows the manual, with the further rule `slow`. */
-async function deploy(context: TestContext, resources = weir.resources): Promise<Release> {
+/** The values of the example, with the further rule `slow`. */
+function valuesWith(resources = weir.resources): object {
+  const perUser = { name: 'per-user', limits: [{ rate: '100/m' }], overshoot: '25%' }
+  const rules = { version: 1, rules: [perUser, ...parse(RULES).rules.rules] }
+  return { ...application, weir: { ...weir, rules, resources } }
+}
+
+/** Follows the manual. */
+async function deploy(context: TestContext, values = valuesWith()): Promise<Release> {
   const release = await Release.prepare(cluster, context)
   const folder = mkdtempSync(join(cluster.folder, 'example-'))
   copyExample(folder)
-  const perUser = { name: 'per-user', limits: [{ rate: '100/m' }], overshoot: '25%' }
-  const defaults = { on_partition: 'fair' }
-  const rules = { version: 1, defaults, rules: [perUser, ...parse(RULES).rules.rules] }
-  const values = { ...application, weir: { ...weir, rules, resources } }
   writeFileSync(join(folder, 'values.yaml'), stringify(values))
   await release.kubectl('delete', 'secret/weir-cluster-key')
   await release.shell(example('docs/start/api-on-kubernetes.md', 'sh', 'keygen'), folder)
@@ -69,6 +72,22 @@ function peakMibOf({ name }: Pod): number {
     /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pidOfNode(name)}/status`, 'utf8')) ?? []
   return Math.round(Number(kib) / 1024)
 }
+
+test(
+  'it runs with no setting but the images, and its pods share one limit',
+  LONG,
+  async (context) => {
+    const release = await deploy(context, { image: 'shop:local', weir: { image: 'weir:local' } })
+    const [first, ...others] = await settled(release, 3)
+    const isAllowed = async ({ url }: Pod) => {
+      const body = JSON.stringify({ rule: 'per-user', key: 'ada', cost: 100 })
+      const [reply] = await send(cluster.machines[0], [{ ...checkOf(url, '', ''), body }])
+      return JSON.parse(reply?.body ?? '').allowed
+    }
+    expect(await isAllowed(first)).toBe(true)
+    expect(await Promise.all(others.map(isAllowed))).toEqual([false, false])
+  },
+)
 
 test(
   'it scales from 3 pods to 10 and back: no check fails, no count is lost, and its keys fit',
@@ -151,7 +170,10 @@ if (runsAllCases()) {
     'with a tenth of a core, a sidecar that hangs is restarted, but not one that is busy or cut off',
     LONG,
     async (context) => {
-      const release = await deploy(context, { ...weir.resources, limits: { cpu: '100m' } })
+      const release = await deploy(
+        context,
+        valuesWith({ ...weir.resources, limits: { cpu: '100m' } }),
+      )
       const [hanging, busy, cutOff] = await settled(release, 3)
       const startOf = async (containers: string) => {
         const path = `{.status.${containers}[0].state.running.startedAt}`

@@ -5,7 +5,7 @@ import { parse } from 'yaml'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { CHART } from '../../deploy/chart.ts'
 import { within } from '../../support/processes/real-node.ts'
-import { checkOf, send } from './client.ts'
+import { checkOf, send, TOKEN } from './client.ts'
 import type { Cluster } from './cluster.ts'
 import { attempt, type Outcome, run } from './programs.ts'
 
@@ -58,15 +58,18 @@ export class Release {
     this.#cluster = cluster
   }
 
-  /** Creates the namespace and the key of the cluster. Its pods end with the test. */
+  /** Creates the namespace, and the Secret of the nodes. Its pods end with the test. */
   static async prepare(cluster: Cluster, { onTestFinished }: TestContext): Promise<Release> {
     const release = new Release(cluster)
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
     const metadata = { name: release.namespace, labels }
     await release.apply(JSON.stringify({ kind: 'Namespace', apiVersion: 'v1', metadata }))
     onTestFinished(({ task }) => release.#remove(task.result?.state === 'fail'))
-    const key = join(cluster.folder, 'secret.key')
-    await release.kubectl('create', 'secret', 'generic', 'weir-cluster-key', `--from-file=${key}`)
+    const data = [
+      `--from-file=${join(cluster.folder, 'secret.key')}`,
+      `--from-literal=data.token=${TOKEN}`,
+    ]
+    await release.kubectl('create', 'secret', 'generic', 'weir-cluster-key', ...data)
     return release
   }
 
@@ -84,6 +87,7 @@ export class Release {
       `weir() { '${process.execPath}' '${WEIR_COMMAND}' "$@"; }`,
       `kubectl() { command kubectl --namespace=${this.namespace} "$@"; }`,
       `helm() { command helm --namespace=${this.namespace} "$@"; }`,
+      `openssl() { echo ${TOKEN}; }`,
       `cd '${folder}'`,
       lines,
     ]
