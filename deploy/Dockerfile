@@ -18,7 +18,7 @@ RUN node scripts/bundle.mjs \
 
 FROM scratch
 COPY --from=build /image /
-# With this address, a node starts only with credentials, such as WEIR_DATA_TOKEN_FILE, or with WEIR_OPEN_ACCESS=true.
+# With this address, a node starts only with credentials, such as WEIR_DATA_TOKEN_FILE, or with WEIR_OPEN_ACCESS.
 ENV PATH=/usr/bin \
     NODE_ENV=production \
     WEIR_LISTEN=0.0.0.0:8080 \

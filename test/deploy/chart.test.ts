@@ -20,7 +20,13 @@ const templates = readdirSync(join(CHART, 'templates'))
   .join('\n')
 
 /** Values without a default. */
-const OPTIONAL = ['rules', 'sidecar.applicationPorts', 'sidecar.waitSeconds', 'pod.affinity']
+const OPTIONAL = [
+  'rules',
+  'sidecar.applicationPorts',
+  'sidecar.waitSeconds',
+  'pod.affinity',
+  'env.WEIR_DATA_TOKEN_FILE',
+]
 
 function valueAt(path: string): unknown {
   return path.split('.').reduce((value, name) => value?.[name], values)
