@@ -116,7 +116,7 @@ async function composeRun(
 
   // The core, and what gives it time and sockets.
   const network = opened.add(await openPeerPort())
-  const { transport, hashSecrets, reservationIds, joinProblems, lacksKey } = network
+  const { transport, hashSecrets, logSecret, reservationIds, joinProblems, lacksKey } = network
   const options = lacksKey ? withoutHashedFiles(given) : given
   const unprovenKey = isWaitOver && cluster.secretFile !== undefined ? new UnprovenKey() : undefined
   const nowMs = Math.floor(clock.nowMs())
@@ -160,7 +160,7 @@ async function composeRun(
     !transport?.hasOtherSeed &&
     hasPeerElsewhere(core, isWorker)
   const insight = opened.add(
-    openInsight({ runtime, recorders, control, keyring, restartsAlone, log }, options),
+    openInsight({ runtime, recorders, control, keyring, restartsAlone, logSecret, log }, options),
   )
 
   // All protocols and the library share one `Checks`.

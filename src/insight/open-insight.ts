@@ -22,6 +22,8 @@ export interface InsightDependencies
   readonly runtime: Runtime
   readonly recorders: Pick<Recorders, 'metrics' | 'timeline'>
   readonly control: Pick<Control, 'limits' | 'rollouts' | 'adaptiveLimits'>
+  /** See `Network.logSecret`. */
+  readonly logSecret?: Uint8Array | undefined
   readonly log: Logger
 }
 
@@ -50,7 +52,7 @@ export interface Insight {
 }
 
 export function openInsight(
-  { runtime, recorders, control, keyring, restartsAlone, log }: InsightDependencies,
+  { runtime, recorders, control, keyring, restartsAlone, logSecret, log }: InsightDependencies,
   { usageFolder: folder, usageMb = USAGE_MB, logKeys }: InsightOptions,
 ): Insight {
   const { driver, status, clusterAdmin, queries } = runtime
@@ -70,6 +72,7 @@ export function openInsight(
     usage: folder === undefined ? undefined : { folder, bytesMax: usageMb * BYTES_PER_MB },
     keysOf: (rule) => limiter.rule(rule)?.store.table.keyCount ?? 0,
     logsKeys: logKeys === 'text',
+    logSecret,
   })
   driver.onTick((tickMs) => keys.tick(tickMs))
   registerComparisonMetrics(metrics.registry, () => keys.nodeComparison.totals)

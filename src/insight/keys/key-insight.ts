@@ -41,6 +41,8 @@ export interface KeyInsightDependencies {
   readonly keysOf: (rule: string) => number
   /** Whether the log, the timeline and the usage have the texts of keys. Default: only their hashes. */
   readonly logsKeys?: boolean
+  /** See `RefusalLogOptions`. */
+  readonly logSecret?: Uint8Array | undefined
 }
 
 /** Knows who is being limited, for operators. */
@@ -119,11 +121,12 @@ export class KeyInsight implements CheckObserver {
       nowMs,
       showsKeys: !hashesKeys,
       logsKeys,
+      logSecret: dependencies.logSecret,
     })
     const refusals = this.#refusalLog.history
     this.refusals = new ClusterRefusals(refusals, queries, self.id)
     const ofRefusals = { topKeys: this.#topKeys, history: refusals, queries }
-    this.keyRefusals = new KeyRefusals({ ...ofRefusals, log: this.#refusalLog, hashOf })
+    this.keyRefusals = new KeyRefusals({ ...ofRefusals, log: this.#refusalLog })
     const showsKeys = !hashesKeys
     this.search = new KeySearch({ ...ofRefusals, showsKeys })
   }

@@ -24,7 +24,7 @@ export function buildLevel(
   for (const [order, descriptor] of descriptors.entries()) {
     const { key, value = '' } = descriptor
     const isKeyWildcard = value === '' ? key.endsWith('*') : key.includes('*')
-    const own = buildNode(descriptor, [...above, value === '' ? key : `${key}_${value}`])
+    const own = buildNode(descriptor, [...above, labelOf(descriptor)])
     const node: DescriptorNode = isKeyWildcard ? { ...own, countsKey: true } : own
     if (isKeyWildcard) {
       const ofValue = value !== '' && { value: new TextPattern(value) }
@@ -40,6 +40,15 @@ export function buildLevel(
     else values.exact.set(value, node)
   }
   return { keys, keyWildcards }
+}
+
+/** Entries whose values are written in Envoy's own configuration, and so belong to no client. */
+const CONSTANT_KEYS = ['generic_key', 'header_match', 'query_match']
+
+/** Metrics need no credentials, and a value can be an API key. So they have it only on request. */
+function labelOf({ key, value = '', ...flags }: DescriptorShape): string {
+  const isShown = flags.value_to_metric || flags.detailed_metric || CONSTANT_KEYS.includes(key)
+  return value !== '' && isShown ? `${key}_${value}` : key
 }
 
 interface OpenValues extends DescriptorValues {

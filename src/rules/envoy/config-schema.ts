@@ -18,6 +18,8 @@ export interface DescriptorShape {
   readonly key: string
   readonly value?: string
   readonly rate_limit?: RateLimitShape
+  readonly detailed_metric?: boolean
+  readonly value_to_metric?: boolean
   readonly descriptors?: readonly DescriptorShape[]
   readonly shadow_mode?: boolean
   readonly quota_mode?: boolean

@@ -77,7 +77,7 @@ export interface LimitPeriod {
 
 export interface DescriptorLimit {
   readonly name?: string
-  /** The key of each level, with the value that the configuration has for it: `user_crawler`. */
+  /** For metrics: the key of each level, with its configured value if that is public: `user_crawler`. */
   readonly path: readonly string[]
   /** Undefined if the descriptor is unlimited. */
   readonly counted?: CountedLimit

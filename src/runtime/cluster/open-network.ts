@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import type { Logger } from 'pino'
 import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
@@ -20,6 +21,11 @@ export interface Network {
   readonly transport: Libp2pTransport | undefined
   /** Equal on all nodes, for the whole life of the cluster. */
   readonly hashSecrets: HashSecrets
+  /**
+   * Only without a secret file, when everybody can compute `hashSecrets`: what the log hashes keys with.
+   * It lasts as long as the identity of the node.
+   */
+  readonly logSecret: Uint8Array | undefined
   readonly reservationIds: ReservationIds
   readonly joinProblems: JoinProblems
   /** Whether the secret file could not be read. The node has a random key then, which no other node shares. */
@@ -67,6 +73,7 @@ export async function openNetwork(
   return {
     transport,
     hashSecrets: keyring?.hashSecrets ?? deriveHashSecrets(name),
+    logSecret: keyring ? undefined : (endpoint?.privateKey.raw ?? randomBytes(32)),
     reservationIds,
     joinProblems,
     lacksKey,

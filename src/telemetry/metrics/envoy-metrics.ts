@@ -77,7 +77,7 @@ export class EnvoyMetrics {
     for (const id of seriesIds(previous)) if (!remaining.has(id)) this.#series.delete(id)
   }
 
-  /** `path`: the keys of the limit, with the values that the configuration has for them. */
+  /** `path`: see `DescriptorLimit.path`. */
   countHits(domain: string, path: readonly string[], hits: EnvoyHits): void {
     const series = this.#byPath.get(path) ?? this.#find(domain, path)
     if (series !== undefined) addHits(series.counts, hits)

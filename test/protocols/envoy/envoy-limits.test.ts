@@ -130,7 +130,12 @@ test('descriptors are counted under the names of their rules', async () => {
 
 test('hits are counted under the names of envoyproxy/ratelimit', async () => {
   const descriptors = [
-    { key: 'plan', value: '10.0.0.1', rate_limit: { unit: 'hour', requests_per_unit: 100 } },
+    {
+      key: 'plan',
+      value: '10.0.0.1',
+      value_to_metric: true,
+      rate_limit: { unit: 'hour', requests_per_unit: 100 },
+    },
   ]
   const { limits, metrics } = await start(
     {},
@@ -150,6 +155,26 @@ test('hits are counted under the names of envoyproxy/ratelimit', async () => {
   }
   expect(exposition).toContain('total_requests{grpc_method="ShouldRateLimit"} 4')
   expect(exposition).toContain('should_rate_limit_error{err_type="service_error"} 1')
+})
+
+test('the metrics have no API key that the limits name', async () => {
+  const limit = { rate_limit: { unit: 'hour', requests_per_unit: 100 } }
+  const descriptors = [
+    { key: 'api_key', value: 'sk-secret-1', ...limit },
+    { key: 'api_key', value: 'sk-secret-2', ...limit },
+    { key: 'generic_key', value: 'search', ...limit },
+  ]
+  const { limits, metrics } = await start(
+    {},
+    undefined,
+    JSON.stringify({ domain: 'shop', descriptors }),
+  )
+  for (const entries of ['api_key=sk-secret-1', 'api_key=sk-secret-2', 'generic_key=search'])
+    await limits.shouldRateLimit(call(entries))
+  const exposition = await metrics.exposition()
+  expect(exposition).not.toContain('secret')
+  expect(exposition).toContain('total_hits{domain="shop",key1="api_key"} 2')
+  expect(exposition).toContain('total_hits{domain="shop",key1="generic_key_search"} 1')
 })
 
 test('the mode of the node applies', async () => {

@@ -169,7 +169,7 @@ export const InspectionBody = Type.Object({
   inRegion: Type.Optional(Type.Object({ owners: texts, limits: Type.Array(LimitInspection) })),
   change,
   tiers,
-  refusals,
+  refusals: Type.Optional(Type.Object({ ...refusals.properties, logHashes: texts })),
   parts,
 })
 

@@ -24,7 +24,12 @@ test("the series of Envoy's descriptors end with their limit", async () => {
   const { write } = folderOfTest()
   const bookWith = (...values: string[]) => {
     const rate_limit = { unit: 'second', requests_per_unit: 5 }
-    const descriptors = values.map((value) => ({ key: 'path', value, rate_limit }))
+    const descriptors = values.map((value) => ({
+      key: 'path',
+      value,
+      value_to_metric: true,
+      rate_limit,
+    }))
     const config = { domain: 'edge', descriptors: [{ key: 'user', descriptors }] }
     const path = write('limits.yaml', JSON.stringify(config))
     return addEnvoyRules(NO_RULES, { path, mergesDomains: false })

@@ -17,6 +17,8 @@ export interface RefusalsOfKey {
    */
   readonly since?: string | undefined
   readonly last?: string | undefined
+  /** The `key_hash` of the key in the logs. Without a secret file, each node has another. */
+  readonly logHashes: readonly string[]
 }
 
 interface Question {
@@ -30,6 +32,7 @@ interface Report {
   /** The time of the last refusal. */
   readonly time?: string | undefined
   readonly since?: string | undefined
+  readonly logHash?: string | undefined
 }
 
 const REFUSALS_OF_KEY = defineQuery({
@@ -39,6 +42,7 @@ const REFUSALS_OF_KEY = defineQuery({
     count: isNumber,
     time: optional(isText),
     since: optional(isText),
+    logHash: optional(isText),
   }),
   timeoutMs: 500,
 })
@@ -46,22 +50,22 @@ const REFUSALS_OF_KEY = defineQuery({
 export interface KeyRefusalsDependencies {
   readonly topKeys: Pick<TopKeys, 'refusalsOf'>
   readonly history: Pick<RefusalHistory, 'lastOf'>
-  readonly log: Pick<RefusalLog, 'refusedSinceMs'>
+  readonly log: Pick<RefusalLog, 'refusedSinceMs' | 'hashOf'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
-  readonly hashOf: (rule: string, key: string) => string
 }
 
 /** Asks all nodes for the refusals of one key. */
 export class KeyRefusals {
   readonly #queries: Pick<ClusterQueries, 'ask'>
 
-  constructor({ topKeys, history, log, queries, hashOf }: KeyRefusalsDependencies) {
+  constructor({ topKeys, history, log, queries }: KeyRefusalsDependencies) {
     this.#queries = queries
     queries.answer(REFUSALS_OF_KEY, ({ rule, key }) => {
-      const { time, since } = history.lastOf(rule, hashOf(rule, key)) ?? {}
+      const logHash = log.hashOf(rule, key)
+      const { time, since } = history.lastOf(rule, logHash) ?? {}
       const sinceMs = log.refusedSinceMs(rule, key)
       const starts = [since ?? [], sinceMs ? new Date(sinceMs).toISOString() : []].flat()
-      return { count: topKeys.refusalsOf(rule, key), time, since: starts.sort()[0] }
+      return { count: topKeys.refusalsOf(rule, key), time, since: starts.sort()[0], logHash }
     })
   }
 
@@ -69,7 +73,8 @@ export class KeyRefusals {
     const { reports } = await this.#queries.ask(REFUSALS_OF_KEY, { rule, key })
     const values = reports.map(({ value }) => value)
     const count = Math.round(values.reduce((sum, one) => sum + one.count, 0))
-    return { minutes: WINDOWS, count, ...spanOf(values) }
+    const logHashes = [...new Set(values.flatMap(({ logHash }) => logHash ?? []))]
+    return { minutes: WINDOWS, count, ...spanOf(values), logHashes }
   }
 }
 

@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto'
 import type { Logger } from 'pino'
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
 import type { Timeline } from '../../../telemetry/timeline/timeline.ts'
@@ -9,6 +10,8 @@ export interface RefusalLogOptions {
   readonly timeline: Pick<Timeline, 'observe' | 'lastsSinceMs'>
   readonly nodeName: string
   readonly hashOf: (rule: string, key: string) => string
+  /** Present if strangers can compute `hashOf`. The log then has other hashes than the stored files. */
+  readonly logSecret?: Uint8Array | undefined
   /** Whether other nodes and operators may see the texts of keys. */
   readonly showsKeys: boolean
   /** Whether the log has the texts of keys, or only their hashes. */
@@ -35,10 +38,14 @@ export class RefusalLog {
     const { rule, reason, limit, retryAfterMs, owner } = refusal
     if (!this.#sampler.select(rule, key)) return
     const { log, timeline, nodeName: node, hashOf, showsKeys, logsKeys, nowMs } = this.#options
-    const hash = key === '' ? undefined : hashOf(rule, key)
+    const hash = key === '' ? undefined : this.hashOf(rule, key)
     const text = key === '' ? undefined : key
     const trace = traceIdOf(traceparent)
-    timeline.observe('refused', subjectOf(rule, logsKeys ? text : hash), nowMs())
+    timeline.observe(
+      'refused',
+      subjectOf(rule, logsKeys ? text : text && hashOf(rule, key)),
+      nowMs(),
+    )
     log.info({
       event: 'refused',
       rule,
@@ -62,6 +69,15 @@ export class RefusalLog {
       owner,
       trace_id: trace,
     })
+  }
+
+  /** What the log has of a key. */
+  hashOf(rule: string, key: string): string {
+    const { hashOf, logSecret } = this.#options
+    const stored = hashOf(rule, key)
+    if (logSecret === undefined) return stored
+    const salted = createHmac('sha256', logSecret).update(`weir log ${stored}`)
+    return salted.digest('base64url').slice(0, stored.length)
   }
 
   /** When the present refusals of a key began, also before a restart. */
