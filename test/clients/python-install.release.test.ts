@@ -75,7 +75,7 @@ print({file.date_time[:3] for file in zipfile.ZipFile(sys.argv[1]).infolist()})`
   await expectCommandToInstall(lineOf(COMMANDS, '.whl'), dirname(first))
 })
 
-test('the wheel in release/ or WEIR_RELEASE installs', async ({ skip }) => {
+test('the wheel in release/ or TEST_RELEASE installs', async ({ skip }) => {
   const reason = noRelease ?? noPython
   skip(reason !== undefined, reason)
   await expectToInstall(releaseFile(/\.whl$/))

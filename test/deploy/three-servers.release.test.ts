@@ -14,11 +14,11 @@ import { readRepositoryFile } from './read-file.ts'
 // Debian 12 with systemd and without Node. Packages of Debian that the page installs are there already,
 // because these servers reach only each other.
 
-// WEIR_DEBIAN can name a folder that keeps Debian for the next run.
-const { WEIR_RELEASE = '', WEIR_DEBIAN } = process.env
+// TEST_DEBIAN can name a folder that keeps Debian for the next run.
+const { TEST_RELEASE = '', TEST_DEBIAN } = process.env
 const missing =
-  WEIR_RELEASE === ''
-    ? 'set WEIR_RELEASE to the folder that `npm run release` has written'
+  TEST_RELEASE === ''
+    ? 'set TEST_RELEASE to the folder that `npm run release` has written'
     : missingForServers()
 
 const page = readRepositoryFile('docs/operation/deploy.md')
@@ -33,7 +33,7 @@ let balancer: LinuxServer
 
 beforeAll(async () => {
   if (missing !== undefined) return
-  room = new ServerRoom(WEIR_DEBIAN)
+  room = new ServerRoom(TEST_DEBIAN)
   servers = [
     await room.start('one', '10.0.0.1'),
     await room.start('two', '10.0.0.2'),
@@ -48,8 +48,8 @@ beforeAll(async () => {
 afterAll(() => room?.close(), 120_000)
 
 function releasedFile(ending: string): string {
-  const name = readdirSync(WEIR_RELEASE).find((file) => file.endsWith(ending))
-  return join(WEIR_RELEASE, name ?? expect.unreachable(`${WEIR_RELEASE} has no ${ending}`))
+  const name = readdirSync(TEST_RELEASE).find((file) => file.endsWith(ending))
+  return join(TEST_RELEASE, name ?? expect.unreachable(`${TEST_RELEASE} has no ${ending}`))
 }
 
 function runOn(server: LinuxServer, script: string): string {

@@ -32,11 +32,11 @@ interface Run {
 
 /** Runs the tests that the arguments of `npm test` select. The project must be built. */
 export async function runSuite(args: readonly string[]): Promise<Outcome> {
-  const release = resolve(process.env.WEIR_RELEASE ?? 'release')
+  const release = resolve(process.env.TEST_RELEASE ?? 'release')
   const run = readRun(args, release)
   if (typeof run === 'string') return { results: [], failures: [run] }
   // Some tests read only the variable.
-  if (run.suite === 'release') process.env.WEIR_RELEASE = release
+  if (run.suite === 'release') process.env.TEST_RELEASE = release
 
   const progress = progressOf(run, release)
   const outcome = await runFiles(run, progress)
@@ -67,7 +67,7 @@ function readRun(args: readonly string[], release: string): Run | string {
   if (recordsTimes && (!isComplete || shard.count > 1))
     return '--record needs a whole suite: name no file, test or shard'
   if (suite === 'release' && !existsSync(release))
-    return `${release} does not exist: run \`npm run release\` first, or set WEIR_RELEASE`
+    return `${release} does not exist: run \`npm run release\` first, or set TEST_RELEASE`
   return { suite, filter, shard, isComplete, recordsTimes, options }
 }
 

@@ -56,6 +56,7 @@ export const DIAGNOSTICS = {
   odd_character: 'error',
   override_shadowed: 'error',
   file_skipped: 'error',
+  variable_unknown: 'error',
   rules_missing: 'error',
   secret_missing: 'error',
   admin_token_missing: 'error',
@@ -79,7 +80,7 @@ export const DIAGNOSTICS = {
   tier_unused: 'warning',
   override_expired: 'warning',
   descriptor_shadowed: 'warning',
-  variable_unknown: 'warning',
+  variable_ignored: 'warning',
   variable_empty: 'warning',
   time_reversed: 'warning',
 

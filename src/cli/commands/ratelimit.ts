@@ -1,3 +1,4 @@
+import { renderError } from '../../base/documents/diagnostic.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
@@ -8,11 +9,10 @@ import { serve } from './serve.ts'
 /** `weir ratelimit`: runs a node with the variables of envoyproxy/ratelimit. */
 export async function ratelimit(_options: object, terminal: Terminal): Promise<ExitCode> {
   const { variables } = terminal
-  return serve(
-    {},
-    { ...terminal, variables: translateOrFail(variables) },
-    findWithoutEffect(variables),
-  )
+  const ignored = findWithoutEffect(variables)
+  const errors = ignored.filter(({ code }) => code === 'variable_unknown')
+  if (errors.length > 0) throw new CommandError(errors.map(renderError), { exit: 'configuration' })
+  return serve({}, { ...terminal, variables: translateOrFail(variables) }, ignored)
 }
 
 function translateOrFail(variables: EnvironmentVariables): EnvironmentVariables {

@@ -102,7 +102,7 @@ function createWarningLog(log: Logger): (warning: PrintableError) => void {
     if (logged.has(text)) return
     logged.add(text)
     if (warning.code === 'variable_empty') log.warn({ event: 'variable_empty' }, text)
-    else log.warn({ event: 'variable_unknown' }, text)
+    else log.warn({ event: 'variable_ignored' }, text)
   }
 }
 

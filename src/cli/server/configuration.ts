@@ -58,7 +58,7 @@ export function loadConfiguration(sources: OptionSources): Configuration {
   const configPath =
     optionFromFlag(sources, CONFIG_OPTION)?.text ?? optionFromVariable(sources, CONFIG_OPTION)?.text
   const file = configPath === undefined ? undefined : readConfigFile(expandHome(configPath))
-  const problems = [...(file?.problems ?? [])]
+  const problems = [...(file?.problems ?? []), ...unknownVariables(sources.variables)]
   const findOption = (name: OptionName) =>
     optionFromFlag(sources, name) ?? optionFromVariable(sources, name) ?? file?.options.get(name)
   const parseOption = (name: OptionName) => {
@@ -74,16 +74,15 @@ export function loadConfiguration(sources: OptionSources): Configuration {
     }
   }
   const values = Object.fromEntries(OPTION_NAMES.map((name) => [name, parseOption(name)]))
+  const unset = OPTION_NAMES.filter((name) => findOption(name) === undefined)
+  const empty = emptyVariables(unset, sources.variables)
+  problems.push(...empty.filter(({ code }) => code === 'empty_value'))
   if (problems.length > 0) throw new OptionsError(problems, values)
   // Without problems, every option has the type that its parser returns.
   const options = values as unknown as ServerOptions
   const conflicts = findConflicts(options)
   if (conflicts.length > 0) throw new OptionsError(conflicts, options)
-  const unset = OPTION_NAMES.filter((name) => findOption(name) === undefined)
-  return {
-    options,
-    warnings: [...unknownVariables(sources.variables), ...emptyVariables(unset, sources.variables)],
-  }
+  return { options, warnings: empty }
 }
 
 function optionFromFlag({ flags }: OptionSources, name: string): RawOption | undefined {
@@ -175,6 +174,23 @@ function listenerConflicts(options: ServerOptions): PrintableError[] {
   return problems
 }
 
+/** Without one of these options, a protection is off, counts are lost, or a limit is multiplied. */
+const PROTECTING_OPTIONS: readonly OptionName[] = [
+  'adminTokenFile',
+  'dataTokenFile',
+  'redisTokenFile',
+  'secretFile',
+  'allowPeers',
+  'tlsCert',
+  'tlsKey',
+  'tlsClientCa',
+  'rlsConfigCa',
+  'rules',
+  'rlsConfig',
+  'seeds',
+  'dataDir',
+]
+
 /**
  * An empty variable is often a value that a template has not found, such as a label that the pod lacks.
  * If its option has no default, a feature is off that the operator probably wants.
@@ -188,8 +204,8 @@ function emptyVariables(
     .filter((name) => variables[variableName(name)] !== undefined)
     .map((name) => ({
       place: `${variableName(name)}:`,
-      code: 'variable_empty',
-      message: `the variable is empty, so the node runs without ${flagName(name)}: give it a value, or ${NONE} if that is intended`,
+      code: PROTECTING_OPTIONS.includes(name) ? 'empty_value' : 'variable_empty',
+      message: `the variable is empty, so the node has no ${flagName(name)}: give it a value, or ${NONE} if that is intended`,
     }))
 }
 
@@ -197,14 +213,18 @@ export function unknownVariables(variables: OptionSources['variables']): Printab
   const known = [...OPTION_NAMES, CONFIG_OPTION].map(variableName)
   return (
     Object.keys(variables)
-      .filter((name) => name.startsWith('WEIR_') && !known.includes(name))
+      .filter((name) => name.startsWith('WEIR_') || known.includes(name.toUpperCase()))
+      .filter((name) => !known.includes(name))
       // Clients read these, and often share their environment with a node.
       .filter((name) => name !== 'WEIR_URL' && name !== 'WEIR_TOKEN')
       .filter((name) => !isOfService(name, variables[name] ?? ''))
       .map((name) => {
-        const nearest = nearestWord(name, known)
-        const fix = nearest === undefined ? ': unset it' : ` (did you mean ${nearest}?)`
-        const message = `the variable is unknown and has no effect${fix}`
+        const nearest = nearestWord(name.toUpperCase(), known)
+        const fix =
+          nearest === undefined
+            ? ': unset it, or give it a name without WEIR_'
+            : ` (did you mean ${nearest}?)`
+        const message = `the variable is unknown${fix}`
         return { place: `${name}:`, code: 'variable_unknown', message }
       })
   )

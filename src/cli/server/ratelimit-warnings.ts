@@ -11,6 +11,8 @@ interface IgnoredVariables {
   readonly reason: string
   /** The values that ask for what Weir does anyway. */
   readonly agrees?: RegExp
+  /** Without their effect, a protection would be off or a limit wrong. */
+  readonly stopsStart?: true
 }
 
 /** All variables of envoyproxy/ratelimit that Weir does not obey. */
@@ -23,7 +25,9 @@ const IGNORED: readonly IgnoredVariables[] = [
   },
   {
     names: /^GRPC_CLIENT_TLS_SAN$/,
-    reason: 'all clients with a certificate of GRPC_CLIENT_TLS_CACERT can connect',
+    reason:
+      'all clients with a certificate of GRPC_CLIENT_TLS_CACERT can connect, so unset it if that is safe',
+    stopsStart: true,
   },
   {
     names:
@@ -77,7 +81,8 @@ const IGNORED: readonly IgnoredVariables[] = [
     names:
       /^(?:USE_CALENDAR_(?:MONTH|YEAR)_RATE_LIMIT|WEEK_RATE_LIMIT_RESET_DAY|YEAR_RATE_LIMIT_START_MONTH)$/,
     reason:
-      'weeks, months and years have 7, 30 and 365 days, counted from 1970: for the calendar, use calendar-window in a rules file',
+      'weeks, months and years have 7, 30 and 365 days, counted from 1970: for the calendar, use calendar-window in a rules file, and unset the variable',
+    stopsStart: true,
     agrees: /^(?:0|f|false|thursday)$/i,
   },
   {
@@ -87,7 +92,7 @@ const IGNORED: readonly IgnoredVariables[] = [
   },
 ]
 
-/** Returns one warning for each group of ignored variables, with all their names. */
+/** Returns one warning or error for each group of ignored variables, with all their names. */
 export function findWithoutEffect(variables: EnvironmentVariables): PrintableError[] {
   const values = new Map(
     Object.entries(variables).map(([name, value = '']) => [name, plainValue(value)]),
@@ -97,12 +102,13 @@ export function findWithoutEffect(variables: EnvironmentVariables): PrintableErr
     ON.test(values.get(name) ?? ''),
   )
   if (!isChosen && !values.get('USE_STATSD')) values.set('USE_STATSD', 'true')
-  return IGNORED.flatMap(({ names, reason, agrees }) => {
+  return IGNORED.flatMap(({ names, reason, agrees, stopsStart }): PrintableError[] => {
     const ignored = [...values].filter(
       ([name, value]) => names.test(name) && value !== '' && !agrees?.test(value),
     )
     const place = `${ignored.map(([name]) => name).join(', ')}:`
     const message = `${ignored.length === 1 ? 'has' : 'have'} no effect: ${reason}`
-    return ignored.length === 0 ? [] : [{ place, code: 'variable_unknown', message }]
+    const code = stopsStart ? 'variable_unknown' : 'variable_ignored'
+    return ignored.length === 0 ? [] : [{ place, code, message }]
   })
 }

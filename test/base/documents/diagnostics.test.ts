@@ -10,6 +10,7 @@ import {
   type OptionSources,
   OptionsError,
 } from '../../../src/cli/server/configuration.ts'
+import { findWithoutEffect } from '../../../src/cli/server/ratelimit-warnings.ts'
 import { loadConfig } from '../../../src/rules/envoy/load-config.ts'
 import { loadRules, parseRules, parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { RulesError } from '../../../src/rules/loading/rules-error.ts'
@@ -450,6 +451,13 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': rename it to "b.yaml"',
   ],
   ['variable_unknown', options({}, { WEIR_KEY_MAX: '9' }), 'WEIR_KEY_MAX:', 'WEIR_KEYS_MAX?)'],
+  [
+    'variable_ignored',
+    async () =>
+      findWithoutEffect({ LOG_FORMAT: 'text', USE_STATSD: 'false' }).map(renderError).join('\n'),
+    'LOG_FORMAT:',
+    ': the log is always JSON',
+  ],
   ['variable_empty', options({}, { WEIR_ZONE: '' }), 'WEIR_ZONE:', 'give it a value, or none'],
   [
     'time_reversed',

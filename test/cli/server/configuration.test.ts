@@ -1,7 +1,6 @@
 import { homedir, hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { renderError } from '../../../src/base/documents/diagnostic.ts'
 import { NONE, variableName } from '../../../src/base/options/option-text.ts'
 import {
   loadConfiguration,
@@ -130,12 +129,20 @@ describe('options', () => {
     ['WEIR_ZONE', ''],
     ['WEIR_ZONE', ' \r'],
     ['WEIR_REGION', '""'],
-    ['WEIR_SEEDS', ''],
-    ['WEIR_DATA_TOKEN_FILE', ''],
   ] as const)('warn that %s=%j leaves its option off', ([name, value]) => {
     const { warnings } = loadConfiguration({ flags: { rules: 'a' }, variables: { [name]: value } })
     expect(warnings).toMatchObject([{ place: `${name}:`, code: 'variable_empty' }])
   })
+
+  it.for(['WEIR_SEEDS', 'WEIR_DATA_TOKEN_FILE', 'WEIR_DATA_DIR', 'WEIR_TLS_CLIENT_CA'])(
+    'refuse an empty %s, which would leave a protection off',
+    (name) => {
+      const load = (value: string) =>
+        loadConfiguration({ flags: { rules: 'a' }, variables: { [name]: value } })
+      expect(() => load('')).toThrow(new RegExp(`^${name}: .* or none if that is intended`))
+      expect(load('none').warnings).toEqual([])
+    },
+  )
 
   it('do not warn of an empty variable if its option has a value anyway', () => {
     const variables = { WEIR_ZONE: '', WEIR_FANOUT: '', WEIR_REGION: 'none' }
@@ -154,7 +161,7 @@ describe('options', () => {
   })
 
   it('ignore an empty variable', () => {
-    expect(optionsOf({ variables: { WEIR_FANOUT: '', WEIR_SECRET_FILE: '' } }).fanout).toBe(3)
+    expect(optionsOf({ variables: { WEIR_FANOUT: '', WEIR_REDIS: '' } }).fanout).toBe(3)
   })
 
   it.each(['127.0.0.1:9091\r', '"127.0.0.1:9091"', "'127.0.0.1:9091'\r\n", ' 127.0.0.1:9091 '])(
@@ -331,16 +338,20 @@ describe('a peer address', () => {
 })
 
 describe('variables', () => {
-  it('that are unknown cause a warning with a suggestion', () => {
-    const variables = { WEIR_KEY_MAX: '9', WEIR_XYZZY: '1', HOME: '/', WEIR_CONFIG: '' }
-    const { warnings } = loadConfiguration({ flags: { rules: 'r' }, variables })
-    expect(warnings.map(renderError)).toEqual([
-      'WEIR_KEY_MAX: warning: the variable is unknown and has no effect (did you mean WEIR_KEYS_MAX?) [variable_unknown]',
-      'WEIR_XYZZY: warning: the variable is unknown and has no effect: unset it [variable_unknown]',
-    ])
+  it.for([
+    ['WEIR_DATA_TOKENFILE', ' (did you mean WEIR_DATA_TOKEN_FILE?)'],
+    ['weir_data_token_file', ' (did you mean WEIR_DATA_TOKEN_FILE?)'],
+    ['WEIR_XYZZY', ': unset it, or give it a name without WEIR_'],
+  ] as const)('that are unknown stop the start: %s', ([name, fix]) => {
+    const variables = { [name]: 'x', HOME: '/', WEIR_CONFIG: '', WEIR_URL: 'u', WEIR_TOKEN: 't' }
+    expect(() => loadConfiguration({ flags: { rules: 'r' }, variables })).toThrow(
+      expect.objectContaining({
+        message: `${name}: the variable is unknown${fix} [variable_unknown]`,
+      }),
+    )
   })
 
-  it('that Kubernetes sets for a Service cause no warning', () => {
+  it('that Kubernetes sets for a Service are harmless', () => {
     const variables = {
       WEIR_PORT: 'tcp://10.96.0.7:8080',
       WEIR_PORT_8080_TCP: 'tcp://10.96.0.7:8080',
@@ -352,11 +363,13 @@ describe('variables', () => {
       WEIR_SERVICE_PORT_HTTP: '8080',
       WEIR_WEST_PORT: 'udp://10.96.0.8:53',
       WEIR_WEST_SERVICE_HOST: '10.96.0.8',
-      // A person has set this one.
-      WEIR_ADMIN_PORT: '9090',
     }
-    const { warnings } = loadConfiguration({ flags: { rules: 'r' }, variables })
-    expect(warnings.map(({ place }) => place)).toEqual(['WEIR_ADMIN_PORT:'])
+    expect(loadConfiguration({ flags: { rules: 'r' }, variables }).warnings).toEqual([])
+    // A person has set this one.
+    const mistaken = { ...variables, WEIR_ADMIN_PORT: '9090' }
+    expect(() => loadConfiguration({ flags: { rules: 'r' }, variables: mistaken })).toThrow(
+      /^WEIR_ADMIN_PORT:.*$/,
+    )
   })
 
   it('exist for every option and accept its default', () => {

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import type { Terminal } from '../../../src/base/terminal/terminal.ts'
+import { ratelimit } from '../../../src/cli/commands/ratelimit.ts'
 import { loadConfiguration } from '../../../src/cli/server/configuration.ts'
 import { translateVariables } from '../../../src/cli/server/ratelimit-variables.ts'
 import { findWithoutEffect } from '../../../src/cli/server/ratelimit-warnings.ts'
@@ -163,6 +165,14 @@ test('one warning names all variables for Redis, and statsd is the default of th
     [],
   )
 })
+
+test.for(['GRPC_CLIENT_TLS_SAN', 'USE_CALENDAR_MONTH_RATE_LIMIT'])(
+  '%s stops the start, because a protection or a quota depends on it',
+  async (name) => {
+    const terminal = { variables: { [name]: 'true' } } as Terminal
+    await expect(ratelimit({}, terminal)).rejects.toThrow(`${name}: has no effect`)
+  },
+)
 
 /**
  * The variables of envoyproxy/ratelimit, with a value that is not the default: `true` unless it is

@@ -5,13 +5,13 @@ import { repository } from '../repository-copy.ts'
 // Tests of the files that `npm run release` builds are in `test/release/`. `npm run release:test` runs
 // them. Each one begins with `skip(noRelease !== undefined, noRelease)`.
 
-/** `release/`, or the folder in the variable `WEIR_RELEASE`. */
-export const releaseFolder = resolve(repository, process.env.WEIR_RELEASE ?? 'release')
+/** `release/`, or the folder in the variable `TEST_RELEASE`. */
+export const releaseFolder = resolve(repository, process.env.TEST_RELEASE ?? 'release')
 
 /** Why there is nothing to test; undefined if there is a release. */
 export const noRelease = existsSync(join(releaseFolder, 'SHA256SUMS'))
   ? undefined
-  : `${releaseFolder} has no SHA256SUMS: run \`npm run release\` first, or set WEIR_RELEASE`
+  : `${releaseFolder} has no SHA256SUMS: run \`npm run release\` first, or set TEST_RELEASE`
 
 /** Returns the path of the only file with such a name. @throws Error if there is another number. */
 export function releaseFile(name: RegExp): string {

@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
 import type { NodeOptions } from '../../../../src/index.ts'
-import { folderOfTest } from '../../../support/temporary-folder.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import { folderOfTest } from '../../../support/temporary-folder.ts'
 
 const nodes = nodesToClose()
 
