@@ -44,7 +44,7 @@ export async function openRecorders(
     onUnknownRule: (rule) =>
       log.error(
         { event: 'unknown_rule', rule },
-        `Checks name the rule "${rule}", which is not defined, so it limits nothing. Restore the rule, or correct its name in the application.`,
+        `Checks name the rule or Envoy domain "${rule}", which is not defined, so it limits nothing. Restore it, or correct its name in the caller.`,
       ),
     isRemote: replica.regions.own === undefined ? undefined : remoteNameMatcher(replica),
   })

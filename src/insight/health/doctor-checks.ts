@@ -161,8 +161,8 @@ function checkRules({ rules, members }: NodeStatus): ReturnType<DoctorCheck> {
 
 function checkCallers({ unknownRules = [] }: NodeStatus): ReturnType<DoctorCheck> {
   if (unknownRules.length === 0) return pass('no check of the last 5 minutes named an unknown rule')
-  const detail = `checks name rules that are not defined, and so limit nothing: ${unknownRules.join(', ')}`
-  return fail(detail, 'restore these rules, or correct their names in the applications')
+  const detail = `checks name rules or Envoy domains that are not defined, and so limit nothing: ${unknownRules.join(', ')}`
+  return fail(detail, 'restore them, or correct their names in the callers')
 }
 
 function checkManagedLimits({ managedLimits }: NodeStatus): ReturnType<DoctorCheck> {

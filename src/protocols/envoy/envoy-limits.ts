@@ -55,7 +55,7 @@ export interface EnvoyLimitsDependencies {
   readonly checks: Checks
   readonly driver: Driver
   readonly status: Status
-  readonly metrics: Pick<Metrics, 'envoy'>
+  readonly metrics: Pick<Metrics, 'envoy' | 'checks'>
   readonly shedding: RequestShedding
   readonly settings: EnvoySettings
 }
@@ -66,6 +66,7 @@ export class EnvoyLimits implements RateLimitService {
   readonly #driver: Driver
   readonly #status: Status
   readonly #metrics: Metrics['envoy']
+  readonly #unknownRules: Metrics['checks']['unknownRules']
   readonly #shedding: RequestShedding
   readonly #settings: EnvoySettings
   #book: RuleBook | undefined
@@ -82,6 +83,7 @@ export class EnvoyLimits implements RateLimitService {
     this.#driver = driver
     this.#status = status
     this.#metrics = metrics.envoy
+    this.#unknownRules = metrics.checks.unknownRules
     this.#shedding = shedding
     this.#settings = settings
   }
@@ -136,6 +138,17 @@ export class EnvoyLimits implements RateLimitService {
     // No file can set the mode of this built-in rule, so its mode is that of the node.
     const rule = book.definitions.find(({ name }) => name === REQUEST_LIMITS_RULE)
     this.#mode = rule?.mode ?? 'enforce'
+    for (const name of this.#unknownRules.checksByName.keys())
+      if (this.#hasLimitsFor(name)) this.#unknownRules.forget(name)
+  }
+
+  #hasLimitsFor(domain: string): boolean {
+    const { definition, definitions } = this.#driver.book
+    // A server that sends the limits removes the domain with its last limit.
+    if (this.#settings.areLimitsSent || findDomain(definition, domain) !== undefined) return true
+    return definitions.some(
+      ({ match }) => (match?.domain ?? (match?.descriptors && domain)) === domain,
+    )
   }
 
   #prepare(request: RateLimitRequest): DescriptorCheck[] | RateLimitError {
@@ -147,6 +160,12 @@ export class EnvoyLimits implements RateLimitService {
     if (this.#driver.book !== this.#book) this.#readBook()
     if (this.#hasNoLimits) return NO_LIMITS
     const level = this.#book && findDomain(this.#book.definition, domain)
+    if (
+      level === undefined &&
+      !this.#hasLimitsFor(domain) &&
+      !descriptors.some(({ limit }) => limit)
+    )
+      this.#unknownRules.count(domain)
     const checks: DescriptorCheck[] = []
     let hasReplaces = false
     for (const descriptor of descriptors) {

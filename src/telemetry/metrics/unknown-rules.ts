@@ -10,7 +10,7 @@ const OTHER_NAMES = '(other)'
 /** Capitals are shown, too, because they can be the mistake. */
 const RULE_NAME = new RegExp(RULE_NAME_PATTERN, 'i')
 
-/** The checks of the last minutes that have named a rule which this node lacks, such as a renamed one. */
+/** The checks of the last minutes that have named a rule or an Envoy domain which this node lacks, such as a renamed one. */
 export class UnknownRules {
   readonly #byName = new Map<string, { checks: number; lastMs: number }>()
   readonly #onNewName: ((name: string) => void) | undefined

@@ -177,6 +177,15 @@ test('the metrics have no API key that the limits name', async () => {
   expect(exposition).toContain('total_hits{domain="shop",key1="generic_key_search"} 1')
 })
 
+test('the metrics name a domain that has no limits, such as a renamed one', async () => {
+  const { limits, metrics } = await start()
+  await limits.shouldRateLimit(call('nothing=a'))
+  await limits.shouldRateLimit({ ...call('user=a'), domain: 'shopp' })
+  expect((await metrics.exposition()).match(/^rate_limiter_unknown_rule.*/gm)).toEqual([
+    'rate_limiter_unknown_rule_checks_total{rule="shopp"} 1',
+  ])
+})
+
 test('the mode of the node applies', async () => {
   const shadow = await start({}, 'shadow')
   expect(shadow.limits.shouldRateLimit(call('user=blocked'))).toMatchObject({ overallCode: 'OK' })
