@@ -336,6 +336,8 @@ export interface NodeDescription extends Settings {
   readonly zone?: string | undefined
   /** The node will leave soon. */
   readonly isDraining?: boolean | undefined
+  /** The node knows a member that runs the previous release. */
+  readonly hasOlderMembers?: boolean | undefined
 }
 
 /** The names of a node's counters. */

@@ -162,6 +162,14 @@ export class PeerMetadataTable {
     this.#sendChange()
   }
 
+  /** See `NodeDescription.hasOlderMembers`. Returns whether it has changed. */
+  setOlderMembers(hasSome: boolean): boolean {
+    if (this.#own === undefined || (this.#own.hasOlderMembers ?? false) === hasSome) return false
+    this.#own = { ...this.#own, hasOlderMembers: hasSome || undefined }
+    this.#sendChange()
+    return true
+  }
+
   /** A linked peer that is no member yet has the former description, and gets none when it becomes one. */
   #sendChange(): void {
     const peers = new Set(this.#membership.linkedPeers())

@@ -13,10 +13,11 @@ import {
 } from './resource-limits.ts'
 
 export function encodeDescription(description: NodeDescription): unknown[] {
-  const { rules, gossipIntervalMs, fanout, zone, isDraining } = description
+  const { rules, gossipIntervalMs, fanout, zone, isDraining, hasOlderMembers } = description
   const { release, keyPlacement, copies, forgetAfterMs, capacity, region, counters } = description
   // One `nil` stands for absent counters. Absent fields at the end are left out.
-  const last = [...(counters ? [counters.used, counters.idle] : [undefined]), zone, isDraining]
+  const lists = counters ? [counters.used, counters.idle] : [undefined]
+  const last = [...lists, zone, isDraining, hasOlderMembers]
   while (last.length > 0 && last.at(-1) === undefined) last.pop()
   const later = capacity === undefined ? [] : [capacity, region, ...last]
   const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
@@ -37,6 +38,7 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     counters: frame.optional((item) => ({ used: names(item), idle: names(item) })),
     zone: frame.optional((item) => item.string(ZONE_BYTES_MAX)),
     isDraining: frame.optional((item) => item.boolean()),
+    hasOlderMembers: frame.optional((item) => item.boolean()),
   }
 }
 

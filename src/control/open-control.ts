@@ -11,6 +11,7 @@ import { convertEntries } from './managed/converted-entries.ts'
 import { parseEntry } from './managed/limit-entry.ts'
 import { LimitIds } from './managed/limit-ids.ts'
 import { ManagedLimits } from './managed/managed-limits.ts'
+import { PreviousRelease } from './previous-release.ts'
 import { type FirstRules, RulesReloader, type RulesSource } from './reload/rules-reloader.ts'
 import { Rollouts } from './rollouts/rollouts.ts'
 import { waitUntilApplied } from './state-query.ts'
@@ -76,9 +77,10 @@ export async function openControl(
 
   const hashesKeys = options.limitKeys === 'hash'
   const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
-  limits.start((book) => driver.changeRules(book))
+  const previousRelease = new PreviousRelease(driver)
+  limits.start((book) => previousRelease.changeRules(book))
   await limits.load()
-  store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits)))
+  store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits, driver.book)))
 
   const rollouts = new Rollouts({ limits, replica, log })
   await limits.useCanaries(rollouts)

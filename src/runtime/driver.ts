@@ -72,6 +72,7 @@ export class Driver implements LimiterBackend {
   readonly #peerMessages: PeerMessages | undefined
   readonly #tickListeners: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
+  readonly #descriptionListeners: ((peer: NodeId) => void)[] = []
   readonly #endListeners: (() => void)[] = []
   readonly #pendingAnswers = new InFlightTable<(answer: Answer) => void>()
   readonly #flushScheduler = new FlushScheduler(
@@ -129,6 +130,11 @@ export class Driver implements LimiterBackend {
 
   onClusterEvent(listener: (event: ClusterEvent) => void): void {
     this.#eventListeners.push(listener)
+  }
+
+  /** Calls the listener when a peer has described itself, before its next message. */
+  onPeerDescribed(listener: (peer: NodeId) => void): void {
+    this.#descriptionListeners.push(listener)
   }
 
   /** Starts the ticks, and lets the transport look for other nodes. */
@@ -335,8 +341,10 @@ export class Driver implements LimiterBackend {
     const { peerMetadata } = this.core.replica
     const hadOtherRules = message.type === 'settings' && peerMetadata.hasOtherRules(from)
     this.core.receive(from, message, this.timeMs())
-    if (message.type === 'settings')
+    if (message.type === 'settings') {
+      for (const listener of this.#descriptionListeners) listener(from)
       this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
+    }
     if (!this.core.replica.canWait(message)) this.flushSoon()
   }
 

@@ -10,6 +10,7 @@ import { ringPointsOf } from '../../cluster/ring/ring-points.ts'
 import { decodeMessage, encodeMessage } from '../../cluster/wire/message-codec.ts'
 import { PROTOCOL_VERSION } from '../../cluster/wire/protocol-version.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
+import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { createRuleHasher, hashHex } from '../../src/core/limiter/key-hash.ts'
 import { limitsIdOf } from '../../src/core/node/allotments/held-allotment.ts'
 import { createNode } from '../../src/index.ts'
@@ -152,7 +153,10 @@ export async function limitsIdsOf(
 ): Promise<(readonly [counter: string, id: number])[]> {
   const node = await createNode({ rules: rulesFile, keysMax: 10_000 })
   await node.close()
-  return bookOf(node).coreRules.map(({ name, limits }) => [name, limitsIdOf(limits)])
+  return asInPreviousRelease(bookOf(node)).coreRules.map(({ name, limits }) => [
+    name,
+    limitsIdOf(limits),
+  ])
 }
 
 /** What the id of a reservation says; undefined if nodes with this secret did not write it. */

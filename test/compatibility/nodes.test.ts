@@ -5,6 +5,7 @@ import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { endOfStartWait } from '../../src/cli/server/start-wait.ts'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
+import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
@@ -183,7 +184,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
       release === '0.1.0'
         ? ruleNames.map((name) => name.replace(/^per-api-key!.*/, 'per-api-key'))
         : ruleNames
-    expect(bookOf(node).coreRules.map(({ name }) => name)).toEqual(expected)
+    expect(asInPreviousRelease(bookOf(node)).coreRules.map(({ name }) => name)).toEqual(expected)
   })
 })
 

@@ -190,6 +190,7 @@ describe('a node in the same process', () => {
             key: '{ip}',
             tier: '{header.x-plan}',
             tier_default: 'free',
+            tiers_count: 'apart',
           },
           { name: 'login', match: { path: '/login' }, key: '{ip}', limits: [{ rate: '5/m' }] },
         ],

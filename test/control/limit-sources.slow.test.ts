@@ -41,7 +41,12 @@ interface Source {
   readonly isInFile?: true
 }
 
-const TIERS = { tier: '{descriptor.plan}', tier_default: 'free', limits: undefined }
+const TIERS = {
+  tier: '{descriptor.plan}',
+  tier_default: 'free',
+  tiers_count: 'apart',
+  limits: undefined,
+}
 
 const limitsByNode = new WeakMap<MemoryNode, ManagedLimits>()
 

@@ -337,7 +337,7 @@ test.each(['k1', 'k2', 'k3'])(
     const rulesWith = (...keys: string[]) => ({
       version: 1,
       tiers: { free: { limits: [slow(10)] }, pro: { limits: [slow(100)] } },
-      rules: [{ name: 'main', ...TIERS, tier_default: 'free' }],
+      rules: [{ name: 'main', ...TIERS, tier_default: 'free', tiers_count: 'apart' }],
       overrides: ['other', ...keys].map((one) => ({
         rule: 'main',
         key: one,

@@ -42,7 +42,11 @@ function rulesWith({ feature, other, only }: Pair): object {
   const rule = { name: 'main', ...selection, ...SETTINGS[feature], ...SETTINGS[other] }
   const more = has('several_rules') ? [{ name: 'other', ...selection, limits: [SHORT] }] : []
   return has('tiers') || has('tiers_together')
-    ? { version: 1, tiers: { free: { limits } }, rules: [{ ...rule, tier_default: 'free' }] }
+    ? {
+        version: 1,
+        tiers: { free: { limits } },
+        rules: [{ tiers_count: 'apart', ...rule, tier_default: 'free' }],
+      }
     : { version: 1, rules: [{ ...rule, limits }, ...more] }
 }
 

@@ -17,7 +17,9 @@ const plain = (limits: object[], more: object = {}, own?: object[]) => ({
 })
 const tiered = (limits: object[], more: object = {}, own?: object[]) => ({
   tiers: { free: { limits: [{ rate: '5/month' }] }, pro: { limits } },
-  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
+  rules: [
+    { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart', ...more },
+  ],
   overrides: overridesOf(own),
 })
 

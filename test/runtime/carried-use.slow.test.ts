@@ -13,7 +13,9 @@ const KEYS = ['a', 'b', 'c', 'd']
 
 const tiered = (rate: string, more: object = {}, overrides: readonly object[] = []) => ({
   tiers: { free: { limits: [{ rate: '5/day' }] }, pro: { limits: [{ rate }] } },
-  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
+  rules: [
+    { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart', ...more },
+  ],
   overrides,
 })
 const plain = (more: object = {}, overrides: readonly object[] = []) => ({

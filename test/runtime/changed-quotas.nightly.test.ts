@@ -140,7 +140,7 @@ test('use that was carried into a tier keeps its dates', async () => {
   const tiered = (rate: string) => ({
     version: 1,
     tiers: { free: { limits: [{ rate }] } },
-    rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }],
+    rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }],
   })
   const cluster = await useTenADay(rulesOf('300/month'))
   await cluster.reload(tiered('300/month'))

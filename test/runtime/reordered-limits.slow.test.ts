@@ -17,7 +17,9 @@ const FILES: Record<string, (limits: Limits) => object> = {
   'a tier': (limits) => ({
     version: 1,
     tiers: { free: { limits } },
-    rules: [{ name: 'jobs', tier: '{descriptor.plan}', tier_default: 'free' }],
+    rules: [
+      { name: 'jobs', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' },
+    ],
   }),
   'an override': (limits) => ({
     ...OTHER_LIMITS,

@@ -11,7 +11,6 @@ const RULE = {
   name: 'api',
   tier: '{descriptor.plan}',
   tier_default: 'free',
-  tiers_count: 'together',
 }
 const checkOf = (plan: string, cost: number) => ({
   rule: 'api',
@@ -55,9 +54,46 @@ test.each([
   ['tiers_count without tier', { name: 'api', limits: 'unlimited', tiers_count: 'together' }],
   [
     'a rule with tiers_count: together has at most 51 characters',
-    { ...RULE, name: 'a'.repeat(52) },
+    { ...RULE, name: 'a'.repeat(52), tiers_count: 'together' },
   ],
 ])('a file is refused: %s', (message, rule) => {
   const options = { nowMs: 0, onWarning: () => undefined }
   expect(() => parseRulesValue({ tiers: TIERS, rules: [rule] }, options)).toThrow(message)
+})
+
+test('by default, a customer who changes to a smaller tier gets no second quota', async () => {
+  const cluster = await MemoryCluster.start(2, { tiers: TIERS, rules: [RULE] })
+  await cluster.check(checkOf('pro', 1_000))
+  expect(await cluster.check(checkOf('free', 1), 1)).toMatchObject({ allowed: false, limit: 100 })
+})
+
+test.each(['Pro', 'PRO', ' pro '])('the plan %j selects the tier pro', async (plan) => {
+  const cluster = await MemoryCluster.start(1, { tiers: TIERS, rules: [RULE] })
+  expect(await cluster.check(checkOf(plan, 1))).toMatchObject({ limit: 1_000 })
+})
+
+test('a number selects the tier with its digits', async () => {
+  const tiers = { ...TIERS, 1: TIERS.pro }
+  const cluster = await MemoryCluster.start(1, { tiers, rules: [RULE] })
+  expect(await cluster.check(checkOf(1 as never, 1))).toMatchObject({ limit: 1_000 })
+})
+
+const MANY_PERIODS = Array.from({ length: 64 }, (_, at) => [
+  { rate: `10/${at + 1}m`, algorithm: 'fixed-window' },
+])
+
+test.each([
+  ['its name is too long', { tiers: TIERS, rules: [{ ...RULE, name: 'a'.repeat(52) }] }],
+  [
+    'its tiers and overrides need too many tables',
+    {
+      tiers: TIERS,
+      rules: [RULE],
+      overrides: MANY_PERIODS.map((limits, at) => ({ rule: 'api', key: `${at}`, limits })),
+    },
+  ],
+])('the tiers of a rule count apart if %s for one counter', (_, rules) => {
+  const book = parseRulesValue(rules)
+  const name = rules.rules[0]?.name ?? ''
+  expect(book.countersOfTiers(name)).toEqual([`${name}@free`, `${name}@pro`])
 })

@@ -5,6 +5,7 @@ import type { RolloutView } from '../../control/rollouts/rollout-view.ts'
 import type { GroupCounts } from '../../control/rollouts/trial/group-counts.ts'
 import { percentText } from '../../control/rollouts/trial/verdict.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
+import { foldSelector } from '../../rules/matching/selector.ts'
 import { type AdminCommandOptions, requestOrFail } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable } from '../print-list.ts'
@@ -101,7 +102,7 @@ async function findRollouts(options: StatusOptions): Promise<readonly RolloutVie
   const isAny = rule === undefined && tier === undefined
   return rollouts.filter((rollout) => {
     if (isAny) return true
-    return rule === undefined ? rollout.tier === tier : rollout.rule === rule
+    return rule === undefined ? rollout.tier === foldSelector(tier ?? '') : rollout.rule === rule
   })
 }
 

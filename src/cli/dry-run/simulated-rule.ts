@@ -9,6 +9,7 @@ import {
   overshootOf,
   type RuleDefinition,
 } from '../../rules/definition.ts'
+import { foldSelector } from '../../rules/matching/selector.ts'
 import { renderLimit } from '../../rules/render-limit.ts'
 import { BusiestPeriod } from './busiest-period.ts'
 import { withReplay } from './log-replay.ts'
@@ -36,7 +37,7 @@ export function selectRule(
     if (names.tier === undefined) return { definition, tier: undefined }
     throw refusal(`the rule ${name} has no tiers: leave out --tier`)
   }
-  const tier = names.tier ?? definition.limits.fallback
+  const tier = foldSelector(names.tier ?? definition.limits.fallback)
   const knownTiers = tiers.map((one) => one.name)
   if (knownTiers.includes(tier)) return { definition, tier }
   throw refusal(`there is no tier "${tier}" ${suggestion(tier, knownTiers)}`)

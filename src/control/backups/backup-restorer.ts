@@ -141,7 +141,7 @@ export class BackupRestorer {
     const { driver, limits, pacer } = this.#dependencies
     await limits.settled()
     const carrying = await pacer.run(() =>
-      [...changedKeysOfTiers(added, limits)].flatMap(({ rule, key, isExact }) => {
+      [...changedKeysOfTiers(added, limits, driver.book)].flatMap(({ rule, key, isExact }) => {
         const [own, ...tiers] = isExact ? driver.book.inEachTier(rule, key, driver.timeMs()) : []
         if (own?.counter === undefined || tiers.length > 0) return []
         return driver.carryUse({ rule: own.counter, key, limits: own.limits })

@@ -1,8 +1,8 @@
 import { errorAt, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { Pacer } from '../../base/pacer.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
-import type { LimitSet } from '../../rules/definition.ts'
-import { sharedTableOf } from '../../rules/validation/shared-table-errors.ts'
+import { sharedTableOf } from '../../rules/book/shared-counter.ts'
+import { countsTiersTogether, type LimitSet } from '../../rules/definition.ts'
 import { isOfOneKey, isSingleKey } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
 
@@ -53,7 +53,8 @@ export class SharedTables {
   /** Whether there are so few different limits that each can have a table. */
   #hasRoom(rule: string, { names }: UsedTables): boolean {
     const { file } = this.#limits
-    const different = file.definition.overrides.length + this.#limits.differentLimits(rule)
+    const inRules = file.definition.overrides.length + this.#limitsOfTiers(rule).length
+    const different = inRules + this.#limits.differentLimits(rule)
     return names.size + different < SHARED_TABLES_MAX
   }
 
@@ -72,6 +73,7 @@ export class SharedTables {
   /** The limits of all single keys of a rule, and undefined for everything else. */
   *#limitsOfKeys(rule: string, exceptId: string): Generator<LimitSet | undefined, void> {
     const { store, file } = this.#limits
+    yield* this.#limitsOfTiers(rule)
     for (const override of file.definition.overrides) {
       yield override.rule === rule ? override.limits : undefined
     }
@@ -80,6 +82,13 @@ export class SharedTables {
     for (const { id, value } of store.list()) {
       yield id !== exceptId && value?.startsWith(start) ? this.#limitsIn(value) : undefined
     }
+  }
+
+  /** Tiers that count together use the same tables. */
+  #limitsOfTiers(rule: string): readonly LimitSet[] {
+    const { rules, tiers } = this.#limits.book.definition
+    const isTogether = rules.some((one) => one.name === rule && countsTiersTogether(one))
+    return isTogether ? tiers.map(({ limits }) => limits) : []
   }
 
   /** Undefined if the entry is not about a single key, or has expired. */

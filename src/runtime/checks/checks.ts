@@ -1,4 +1,3 @@
-import type { Logger } from 'pino'
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
 import { blockCounterName } from '../../rules/book/counter-name.ts'
@@ -41,7 +40,6 @@ import {
   type UsedTokens,
 } from './reservations.ts'
 import { type CheckInput, isHeld, onlyResult, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
-import { TierCaseWarning } from './tier-case-warning.ts'
 import { WaitingRoom } from './waiting/waiting-room.ts'
 
 export type { RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
@@ -59,8 +57,6 @@ export interface ChecksDependencies {
   readonly shedding?: CheckShedding | undefined
   /** Sees each answer with the text of its key, for operators. */
   readonly observer?: CheckObserver | undefined
-  /** For probable mistakes of callers. Default: they are not logged. */
-  readonly log?: Logger | undefined
 }
 
 /** None of the checks was decided, because some are invalid. */
@@ -113,13 +109,7 @@ export class Checks {
     this.lastTiers = new LastTiers(driver, queries)
     this.regionResets = new RegionResets(driver, queries, () => this.#evaluator, this.lastLimits)
     this.#waitingRoom = new WaitingRoom(driver, queries)
-    this.#recorder = new CheckRecorder(
-      driver,
-      metrics.checks,
-      this.#waitingRoom,
-      observer,
-      dependencies.log && new TierCaseWarning(driver, dependencies.log),
-    )
+    this.#recorder = new CheckRecorder(driver, metrics.checks, this.#waitingRoom, observer)
     this.envoyCalls = new EnvoyCalls({
       driver,
       tracing,

@@ -105,7 +105,7 @@ test('a read-only token writes a backup, but does not restore one', async () => 
 
 test('a reset before the restore stays in a tier in which the key had no counts', async () => {
   const tiers = { free: { limits: [{ rate: '5/month' }] }, pro: { limits: [{ rate: '99/month' }] } }
-  const api = { name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }
+  const api = { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }
   const rules = { version: 1, tiers, rules: [api] }
   const file = join(folderOfTest().folder, 'counts.backup')
   const check = { ...CHECK, descriptor: () => 'pro', cost: 90 }

@@ -121,10 +121,10 @@ test('does not trust a period in the first minute after its end', async () => {
 })
 
 test('notes a plan that is no tier, and names the similar one', async () => {
-  const list = 'key,plan\nmüller,Pro\nidle,TEAM\nauth0|42,enterprise\nother,Free'
+  const list = 'key,plan\nmüller,Pro\nidle,TEAMS\nauth0|42,enterprise\nother,Free'
   expect((await invoices(list, ...FOR_ALL)).csv.split('\n').slice(1, 5)).toEqual([
-    expect.stringMatching(/,7,Pro is no tier and is read as free: did you mean pro\?$/),
-    expect.stringMatching(/,0,TEAM is no tier .* team\?$/),
+    rowOf('müller').trimEnd(),
+    expect.stringMatching(/TEAMS is no tier .* team\?$/),
     expect.stringMatching(/,7,enterprise is no tier and is read as free: give/),
     `other,free,100/month,${PERIOD},0,`,
   ])
@@ -230,8 +230,7 @@ test.each([
 test.each([
   ['müller', 'trial', 'ok', /,7,trial is no tier/],
   ['müller', 'pro2', 'ok', /did you mean pro/],
-  ['müller', 'Pro', 'unwell', /did you mean pro/],
-  ['müller', '  pro ', 'unwell', /did you mean pro/],
+  ['müller', '  PRO ', 'ok', /,pro,.*,7,\n/],
   ['idle', 'trial', 'unwell', /,0,the tier is assumed.*trial is no tier/],
 ])('for %s with the plan "%s", the exit is %s', async (key, plan, exit, note) => {
   const descriptors = ['--descriptor', `plan=${plan}`, '--descriptor', `since=${SINCE}`]

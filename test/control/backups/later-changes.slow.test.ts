@@ -78,7 +78,13 @@ test('a reset without a tier stays in each tier, and ends a block', async () => 
     free: { limits: [{ rate: '5/month' }] },
     pro: { limits: [{ rate: '100/month' }] },
   }
-  const api = { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', block: '1h' }
+  const api = {
+    name: 'api',
+    tier: '{descriptor.plan}',
+    tier_default: 'free',
+    tiers_count: 'apart',
+    block: '1h',
+  }
   const pro = { ...API, descriptor: () => 'pro' }
   const cluster = await DisklessCluster.start(2, { rules: { version: 1, tiers, rules: [api] } })
   await cluster.use(KEYS, 100, pro)

@@ -10,7 +10,13 @@ const TIERS = {
 }
 
 function tierRules(more: object = {}): object {
-  const api = { name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }
+  const api = {
+    name: 'api',
+    tier: '{descriptor.plan}',
+    tier_default: 'free',
+    tiers_count: 'apart',
+    ...more,
+  }
   return { version: 1, tiers: TIERS, rules: [api] }
 }
 

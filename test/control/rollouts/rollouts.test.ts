@@ -253,7 +253,12 @@ test('a rollout and other changes warn about a refused pair, as a file does', as
 })
 
 test('a rollout of a tier needs names that fit into a message', async () => {
-  const rule = { name: 'a'.repeat(48), tier: '{descriptor.plan}', tier_default: 'free' }
+  const rule = {
+    name: 'a'.repeat(48),
+    tier: '{descriptor.plan}',
+    tier_default: 'free',
+    tiers_count: 'apart',
+  }
   const { editor } = world({ tiers: RULES.tiers, rules: [rule] })
   expect(await editor.start({ tier: 'pro', limits: [{ rate: '9/m' }] }, OPS)).toMatchObject({
     errors: [{ code: 'rule_name_too_long' }],

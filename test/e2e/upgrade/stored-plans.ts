@@ -20,14 +20,14 @@ tiers:
   pro: { limits: [{ rate: 5000/month, ${ZONE} }, { rate: 50000/year, ${ZONE} }] }
 rules:
   - { name: calendar, limits: [{ rate: 500/day, ${ZONE} }, { rate: 700/week, ${ZONE} }, { rate: 900/month, ${ZONE} }] }
-  - { name: apart, tier: '{descriptor.plan}', tier_default: free }
+  - { name: tiered, tier: '{descriptor.plan}', tier_default: free }
   - name: billed
     tier: '{descriptor.plan}'
     tier_default: free
     tiers_count: together
     billing_day: '{descriptor.since}'
 `
-const NAMES = ['calendar', 'apart', 'billed']
+const NAMES = ['calendar', 'tiered', 'billed']
 
 /** Both plans on each billing day. */
 const CUSTOMERS = Array.from({ length: 62 }, (_, at) => ({

@@ -89,7 +89,7 @@ class Run {
     const overrides = override ? [{ rule: 'main', key: this.#sequence.key, limits: override }] : []
     if (!this.#variant?.includes('tier'))
       return { version: 1, rules: [{ name: 'main', limits }], overrides }
-    const counting = this.#variant === 'one tier, together' && { tiers_count: 'together' }
+    const counting = this.#variant !== 'one tier, together' && { tiers_count: 'apart' }
     const rule = { name: 'main', tier: '{descriptor.plan}', tier_default: 'only', ...counting }
     return { version: 1, tiers: { only: { limits } }, rules: [rule], overrides }
   }

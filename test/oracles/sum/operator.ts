@@ -34,7 +34,7 @@ export class Operator {
       name: isMissing ? 'renamed' : 'main',
       ...(this.#hasBillingDay && { billing_day: '{descriptor.since}' }),
       ...(tiers === 'none' ? free : { tier: '{descriptor.plan}', tier_default: 'free' }),
-      ...(tiers === 'together' && { tiers_count: tiers }),
+      ...(tiers !== 'none' && { tiers_count: tiers }),
     }
     const overrides = [...file.ofKeys].map(([key, own]) => this.#override(key, own))
     return {

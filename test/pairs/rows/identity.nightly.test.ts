@@ -11,7 +11,7 @@ import { PATIENCE_MS } from '../../support/patience.ts'
 
 const RULES = {
   tiers: { free: { limits: [{ rate: '5/day' }] }, pro: { limits: [{ rate: '20/day' }] } },
-  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free' }],
+  rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }],
 }
 const KEYS = Array.from({ length: 200 }, (_, index) => `user-${index}`)
 const KEY = ['--rule', 'api', '--key', 'user-0']

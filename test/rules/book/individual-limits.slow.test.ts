@@ -11,7 +11,7 @@ tiers:
   paid: { limits: [{ rate: 2/s }] }
 rules:
   - { name: plain, limits: [{ rate: 5/s }], drain_on_deny: true }
-  - { name: tiered, tier: "{descriptor.plan}", tier_default: free }
+  - { name: tiered, tier: "{descriptor.plan}", tier_default: free, tiers_count: apart }
   - { name: open, limits: unlimited }
   - { name: asked, limits: unlimited, limits_from_request: true }
   - { name: old, limits: [{ rate: 5/s }], mode: off }

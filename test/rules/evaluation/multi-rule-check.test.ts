@@ -71,7 +71,7 @@ describe('a check that names its rule', () => {
     expect(at.check({ ...asked, descriptor: plan('premium') })).toMatchObject({
       rule: 'per-user',
       limit: 5,
-      remaining: 4,
+      remaining: 3,
     })
     expect(at.check({ ...asked, descriptor: plan('of nobody') })).toMatchObject({ limit: 2 })
   })

@@ -75,8 +75,8 @@ test('a counter with overshoot knows which of its limits belong to tiers', () =>
     tieredBookOf(fields).coreRules.flatMap(({ tierLimits = [] }) =>
       tierLimits.flat().map(({ burst }) => burst),
     )
-  expect(burstsOf('overshoot: 4, tiers_count: together')).toEqual([5, 50])
-  expect(burstsOf('overshoot: 4')).toEqual([])
+  expect(burstsOf('overshoot: 4')).toEqual([5, 50])
+  expect(burstsOf('overshoot: 4, tiers_count: apart')).toEqual([])
   expect(burstsOf('tiers_count: together')).toEqual([])
 })
 

@@ -11,7 +11,7 @@ const OVERSHOOT = 4
 /** Until nodes admit at once, and until owners have all reports. */
 const CALM_MS = 3_000
 const limits = [{ rate: '50/30d' }]
-const TIERED = { tier: '{descriptor.plan}', tier_default: 'free' }
+const TIERED = { tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }
 const RULES = {
   version: 1,
   tiers: { free: { limits: [{ rate: '30/month' }] }, pro: { limits: [{ rate: '60/month' }] } },

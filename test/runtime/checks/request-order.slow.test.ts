@@ -15,7 +15,7 @@ const plain = (more: object = { limits_from_request: true }) => ({
 })
 const TIERED = {
   tiers: { free: { limits }, pro: { limits: [{ rate: '500/d' }] } },
-  rules: [{ ...RULE, tier: '{descriptor.plan}', tier_default: 'free' }],
+  rules: [{ ...RULE, tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }],
 }
 
 /** What a key has left after it has used 50 tokens, got this change, and taken one more. */

@@ -46,6 +46,8 @@ type RegionOf = (name: string) => string | undefined
  */
 export class MemoryCluster {
   readonly nodes: ClusterNode[] = []
+  /** The release that nodes name from their next start on. Default: this one. */
+  release: string | undefined
   readonly #links: Links = new Map()
   readonly #regionOf: RegionOf | undefined
   #rules: object
@@ -209,6 +211,8 @@ export class MemoryCluster {
     this.nodes[index] = await this.until(
       openNode(this.#rules, transport, options, this.#filesOf(name), this.#keysMax),
     )
+    const { own } = this.node(index).driver.core.replica.peerMetadata
+    if (own && this.release) Object.assign(own, { release: this.release })
   }
 
   #filesOf(name: string): DataFiles {

@@ -1,4 +1,4 @@
-import { type Logger, pino } from 'pino'
+import { pino } from 'pino'
 import type { Membership } from '../../../cluster/membership/membership.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import type { Replica } from '../../../cluster/replica.ts'
@@ -31,8 +31,6 @@ export interface MemoryNodeOptions {
   readonly keysMax?: number
   readonly tenantKey?: string
   readonly observer?: CheckObserver
-  /** For warnings about checks. */
-  readonly log?: Logger
 }
 
 const START_MS = 1_000_000
@@ -100,7 +98,6 @@ export class MemoryNode {
       metrics,
       shedding: this.shedding,
       observer: dependencies.observer,
-      log: dependencies.log,
     })
     this.#core = core
     this.remote = core.remoteKeys

@@ -8,6 +8,7 @@ import { renderCell, renderTextCell } from '../../../control/managed/files/csv-r
 import { BATCH_BODY_BYTES_MAX } from '../../../protocols/server/resource-limits.ts'
 import { isInexact } from '../../../rules/evaluation/consistency.ts'
 import { type KeyUsage, type LimitUsage, USAGE_KEYS_MAX } from '../../../rules/evaluation/usage.ts'
+import { foldSelector } from '../../../rules/matching/selector.ts'
 import { CALENDAR_UNITS } from '../../../rules/values/calendar-unit.ts'
 import { expandHome } from '../../expand-home.ts'
 import { unexpectedResponseError } from '../../node-client.ts'
@@ -143,30 +144,21 @@ function rowsOf(
         note: tierNote ?? 'the key has no limit such as 1000/month: give its plan or its limits',
       },
     ]
-  const isDefaultTier =
-    tier !== undefined && !given.some((value) => value.toLowerCase() === tier.toLowerCase())
-  // Other plans, such as "trial", may fall to the default tier on purpose.
-  const isMisspelt =
-    unknownTier !== undefined && isSpellingOf(unknownTier.similar, unknownTier.name)
+  const isDefaultTier = tier !== undefined && !given.map(foldSelector).includes(tier)
   return quotas.map((quota) => {
-    const doubt = noteOf(quota, consistency, isDefaultTier && !isMisspelt)
+    const doubt = noteOf(quota, consistency, isDefaultTier)
     const note = doubt && tierNote ? `${doubt}. ${tierNote}` : (doubt ?? tierNote)
-    const isAdvice = doubt === undefined && !isMisspelt
+    // A plan such as "trial" may fall to the default tier on purpose.
+    const isAdvice = doubt === undefined
     return { key, tier, rate: quota.rate, ...quota.previous, note, isAdvice }
   })
-}
-
-/** Whether the name differs from the tier only in case or surrounding spaces. */
-function isSpellingOf(tier: string | undefined, name: string): boolean {
-  return name.trim().toLowerCase() === tier?.toLowerCase()
 }
 
 function unknownTierNote(
   unknown: KeyUsage['unknownTier'],
   tier: string | undefined,
 ): string | undefined {
-  // "Free" is read correctly if the default is "free".
-  if (unknown === undefined || isSpellingOf(tier, unknown.name)) return undefined
+  if (unknown === undefined) return undefined
   const fix = unknown.similar ? `did you mean ${unknown.similar}?` : 'give the name of a tier'
   return `${unknown.name} is no tier and is read as ${tier}: ${fix}`
 }

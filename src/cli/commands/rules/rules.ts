@@ -105,7 +105,7 @@ function printRules({ definitions, definition }: RuleBook, terminal: Terminal): 
     if (showsOvershoot) settings.push(renderOvershoot(overshootOf(rule)))
     const texts = isTiered(limits)
       ? [
-          `tier ${limits.template.text}, otherwise ${limits.fallback}${limits.countsTogether ? ', counted together' : ''}`,
+          `tier ${limits.template.text}, otherwise ${limits.fallback}${limits.countsApart ? ', counted apart' : ''}`,
         ]
       : limitTexts(rule.zeroQuota ?? limits, regions === 'each' ? ' per region' : '')
     if (regionLimits !== undefined) texts.push(...limitTexts(regionLimits, ' per region'))

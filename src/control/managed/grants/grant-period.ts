@@ -11,6 +11,7 @@ import { calendarUnitOf, canCount, withMoreTokens } from '../../../rules/book/ra
 import { findUnknownRule, type RuleBook } from '../../../rules/book/rule-book.ts'
 import { acceptsGrants } from '../../../rules/book/rule-counters.ts'
 import { isZero } from '../../../rules/definition.ts'
+import { foldSelector } from '../../../rules/matching/selector.ts'
 import { DAY_MS } from '../../../rules/values/calendar-unit.ts'
 import { accountOf } from '../../../runtime/checks/accounts.ts'
 import type { Driver } from '../../../runtime/driver.ts'
@@ -136,7 +137,8 @@ function findPlans(
   request: GrantRequest,
 ): Matched[] | RefusedGrant | Rejection {
   const { book } = driver
-  const { rule, key, tier, descriptors = {} } = request
+  const { rule, key, descriptors = {} } = request
+  const tier = request.tier && foldSelector(request.tier)
   const mistake = findUnknownRule(book, rule) ?? validateAdjustment({ rule, key, cost: 0 })
   if (mistake !== undefined) return mistake
   const limits = book.readLimits(rule, request.limits)

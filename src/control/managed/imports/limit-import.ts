@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { foldSelector } from '../../../rules/matching/selector.ts'
 import { type FileItem, readLimitFile } from '../files/limit-file.ts'
 import type { EditOptions } from '../limit-editor.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
@@ -207,7 +208,7 @@ function* splitBatches(items: readonly FileItem[]): Generator<readonly FileItem[
 /** Equal for all lines about the same key, rule or tier. */
 function textOf(value: unknown): string {
   const { rule, key, key_hash, tier, name } = (value ?? {}) as Readonly<Record<string, unknown>>
-  return JSON.stringify([rule, key, key_hash, tier, name])
+  return JSON.stringify([rule, key, key_hash, foldSelector(`${tier ?? ''}`), name])
 }
 
 interface Subject {

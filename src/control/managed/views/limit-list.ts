@@ -1,4 +1,5 @@
 import type { Stamp } from '../../../../crdt/stamp.ts'
+import { foldSelector } from '../../../rules/matching/selector.ts'
 import type { LimitEditor } from '../limit-editor.ts'
 import { parseEntry, type Target, targetOf } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
@@ -120,7 +121,7 @@ function readLimit(
 
 /** The only entry that the filter selects. Undefined if it can select several. */
 function subjectOf(rule?: string, key?: string, tier?: string): Target | undefined {
-  if (tier !== undefined) return { kind: 'tier', name: tier }
+  if (tier !== undefined) return { kind: 'tier', name: foldSelector(tier) }
   if (rule === undefined || key === undefined) return undefined
   return key === '' ? { kind: 'rule', name: rule } : { kind: 'key', name: rule, key }
 }

@@ -19,7 +19,15 @@ function plans(more: object = {}) {
   const tiers = { free: { limits: FREE }, pro: { limits: [{ rate: '9000/month' }] } }
   return {
     tiers,
-    rules: [{ name: 'api', tier: '{descriptor.plan}', tier_default: 'free', ...more }],
+    rules: [
+      {
+        name: 'api',
+        tier: '{descriptor.plan}',
+        tier_default: 'free',
+        tiers_count: 'apart',
+        ...more,
+      },
+    ],
   }
 }
 

@@ -54,7 +54,7 @@ test.each([
   ['a later hour', '2026-01-10T09:30Z', '2027-04-10T09:30Z', {}],
   ['the 20th, before any check', UPGRADE, '2027-04-20', { used: 0 }],
   ['the 20th, with overshoot', UPGRADE, '2027-04-20', { rule: { overshoot: 10 } }],
-  ['the 20th, with tiers apart', UPGRADE, '2027-04-20', { rule: { tiers_count: undefined } }],
+  ['the 20th, with tiers apart', UPGRADE, '2027-04-20', { rule: { tiers_count: 'apart' } }],
   ['the 20th, with hashed keys', UPGRADE, '2027-04-20', { settings: { limitKeys: 'hash' } }],
 ])('a grant lasts until a renewal that has moved to %s', async (_, since, renewal, more) => {
   const { cluster, goTo, limits, listed } = await startWithGrant(more)
@@ -92,7 +92,7 @@ test('the first batch may cost more than the plan alone allows', async () => {
 })
 
 test('a period that an upgrade begins just before the stored end keeps the grant', async () => {
-  const { goTo, limits } = await startWithGrant({ rule: { tiers_count: undefined } })
+  const { goTo, limits } = await startWithGrant({ rule: { tiers_count: 'apart' } })
   await goTo('2027-04-08')
   expect(await limits('2027-04-08')).toEqual([700])
   await goTo('2027-04-15')

@@ -1,6 +1,7 @@
 import { quote } from '../../../../base/documents/diagnostic.ts'
 import { suggestion } from '../../../../base/documents/suggestion.ts'
 import { findUnknownRule, type RuleBook } from '../../../../rules/book/rule-book.ts'
+import { foldSelector } from '../../../../rules/matching/selector.ts'
 import { parseDuration } from '../../../../rules/values/duration.ts'
 import { ProblemError, problem } from '../../../server/problem.ts'
 import { optionalText } from '../shared-schemas.ts'
@@ -29,7 +30,7 @@ export function assertKnownRule(book: RuleBook, rule: string | undefined): void 
 /** @throws ProblemError if a query names a tier that its rule does not have. */
 export function assertKnownTier(book: RuleBook, rule: string, tier: string | undefined): void {
   const tiers = book.possibleTiers(rule)
-  if (tier === undefined || tiers.includes(tier)) return
+  if (tier === undefined || tiers.includes(foldSelector(tier))) return
   assertKnownRule(book, rule)
   const fix = tiers.length === 0 ? '(it has no tiers: leave it out)' : suggestion(tier, tiers)
   const detail = `tier: rule "${rule}" has no tier ${quote(tier)} ${fix}`
