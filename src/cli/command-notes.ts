@@ -113,8 +113,7 @@ warning. An invalid row ends the command, and nothing is written.
 The file is in UTF-8, or in UTF-16 with a byte-order mark.
 
 A plan that is no tier, such as trial, is read as the default tier and gets a
-note. That note changes the exit code only for wrong case or spaces, such as Pro
-for pro.`,
+note, which does not change the exit code.`,
   suggest: `
 Finds the most tokens that each key has asked for in a period, refused checks
 included. Keys with limits of their own are left out. A tier is judged by the

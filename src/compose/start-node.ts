@@ -175,7 +175,6 @@ async function composeRun(
     tracing,
     shedding,
     observer: insight.keys,
-    log,
   })
   const listeners = openProtocols(
     { checks, shedding, recorders, runtime, control, insight, credentials, log },

@@ -47,8 +47,12 @@ export interface TierChoice {
   readonly template: KeyTemplate
   /** The tier of requests for which the template gives no defined tier. */
   readonly fallback: string
-  /** Whether all tiers share the counter of the rule. Absent: each tier has its own. */
+  /** The rule demands that all tiers share its counter. They do so by default, if they fit into it. */
   readonly countsTogether?: true
+  /** Each tier has its own counter. */
+  readonly countsApart?: true
+  /** A name in another spelling selects no tier: see `previous-release.ts`. */
+  readonly isExact?: true
 }
 
 /** When the limits of a rule are lowered, and how far. */
@@ -154,7 +158,7 @@ export function isTiered(limits: RuleDefinition['limits']): limits is TierChoice
 
 /** Whether the rule has tiers that only choose the limits: a key keeps its use in another tier. */
 export function countsTiersTogether({ limits }: RuleDefinition): boolean {
-  return isTiered(limits) && limits.countsTogether === true
+  return isTiered(limits) && limits.countsApart !== true
 }
 
 /** Whether the rule has a counter for each tier. */

@@ -1,6 +1,6 @@
 import { DEFAULT_ON_PARTITION } from '../core/limiter/policy.ts'
 import {
-  countsTiersTogether,
+  countsTiersApart,
   isTiered,
   type LimitSet,
   type OverrideDefinition,
@@ -96,7 +96,7 @@ function describeRule(rule: RuleDefinition): Description {
     limits: isTiered(limits)
       ? `of tier ${limits.template.text}, otherwise ${limits.fallback}`
       : renderLimits(rule.zeroQuota ?? limits),
-    'use in tiers': countsTiersTogether(rule) ? 'counted together' : undefined,
+    'use in tiers': countsTiersApart(rule) ? 'counted apart' : undefined,
     'billing day': rule.billingDay?.text,
     mode: rule.mode,
     methods: match?.methods?.join(', '),

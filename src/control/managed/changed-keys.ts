@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net'
-import type { OwnLimits } from '../../rules/book/rule-book.ts'
+import type { OwnLimits, RuleBook } from '../../rules/book/rule-book.ts'
 import { countsTiersApart } from '../../rules/definition.ts'
 import { canonicalKey } from '../../rules/matching/key-template.ts'
 import type { EntryWrite } from '../store/entry-store.ts'
@@ -13,8 +13,9 @@ import type { ManagedLimits } from './managed-limits.ts'
 export function* changedKeysOfTiers(
   writes: Iterable<EntryWrite>,
   limits: ManagedLimits,
+  book: RuleBook,
 ): Generator<OwnLimits, void> {
-  const tiered = limits.book.definitions.filter(countsTiersApart)
+  const tiered = book.definitions.filter(countsTiersApart)
   // Compares the start of the text, because most of a million entries may belong to other rules.
   const starts = tiered.map(({ name }) => `{"rule":${JSON.stringify(name)},"key`)
   if (starts.length === 0) return

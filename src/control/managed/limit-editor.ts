@@ -5,6 +5,7 @@ import {
   type UnlocatedError,
 } from '../../base/documents/diagnostic.ts'
 import type { LimitSet } from '../../rules/definition.ts'
+import { foldSelector } from '../../rules/matching/selector.ts'
 import type { Acknowledgement, WriteOptions } from '../store/entry-store.ts'
 import { type ValidatedEntry, validateEntries } from './entry-validation.ts'
 import { findEntryWarnings, findRemovalWarnings } from './entry-warnings.ts'
@@ -240,6 +241,9 @@ export function readInput(input: unknown): Input {
   const value = Object.fromEntries(
     Object.entries(rest).filter(([name]) => !VIEW_PROPERTIES.includes(name)),
   )
+  // In a complete rule, `tier` is a template.
+  const isTierName = !('name' in value) && ['string', 'number'].includes(typeof value.tier)
+  if (isTierName) value.tier = foldSelector(`${value.tier}`)
   if (reason === undefined) return { value, errors: [] }
   if (typeof reason === 'string' && reason.length <= REASON_LENGTH_MAX) {
     return { value, reason, errors: [] }

@@ -10,6 +10,7 @@ import {
 } from '../definition.ts'
 import { addressInKey, expandText } from '../matching/key-template.ts'
 import type { RequestFacts } from '../matching/request-facts.ts'
+import { foldSelector } from '../matching/selector.ts'
 import { type ConfirmGrants, limitsWithGrants } from './key-grants.ts'
 import {
   type CountedRule,
@@ -179,8 +180,7 @@ function limitsOfTier(
   facts: RequestFacts,
   knownTier: string | undefined,
 ): Matched {
-  const isTierKnown = knownTier !== undefined && entry.tiers.has(knownTier)
-  const tier = isTierKnown ? knownTier : tierOf(entry, facts)
+  const tier = findTier(entry, knownTier) ?? tierOf(entry, facts)
   const tierName = tier === NO_TIER ? undefined : tier
   const canaries = entry.canaries?.get(tier)
   const group = canaries?.groupOf(key)
@@ -194,10 +194,18 @@ export function hasOwnLimits({ override, limits, tier, group }: Matched): boolea
   return override !== undefined || (limits !== undefined && (tier ?? group) === undefined)
 }
 
-export function tierOf({ rule, tiers }: CountedRule, facts: RequestFacts): string {
+export function tierOf(entry: CountedRule, facts: RequestFacts): string {
+  const { rule } = entry
   if (!isTiered(rule.limits)) return NO_TIER
-  const name = givenTier(rule, facts)
-  return name !== undefined && tiers.has(name) ? name : rule.limits.fallback
+  return findTier(entry, givenTier(rule, facts)) ?? rule.limits.fallback
+}
+
+/** The tier with this name in any spelling. The names of tiers are folded already. */
+export function findTier({ rule, tiers }: CountedRule, name?: string): string | undefined {
+  if (name === undefined || tiers.has(name)) return name
+  if (!isTiered(rule.limits) || rule.limits.isExact) return undefined
+  const folded = foldSelector(name)
+  return tiers.has(folded) ? folded : undefined
 }
 
 /** The tier that a request names, whether it exists or not. */

@@ -19,9 +19,17 @@ import {
   SegmentedRequest,
   withOneHost,
 } from '../matching/request-pattern.ts'
+import { foldSelector } from '../matching/selector.ts'
 import { isOverrideCounter, isTierCounter } from './counter-name.ts'
 import { definitionHash } from './definition-hash.ts'
-import { findLimits, givenTier, type KnownLimits, type Matched, tierOf } from './find-limits.ts'
+import {
+  findLimits,
+  findTier,
+  givenTier,
+  type KnownLimits,
+  type Matched,
+  tierOf,
+} from './find-limits.ts'
 import { isPattern } from './override-table.ts'
 import { RequestLimits } from './request-limits.ts'
 import {
@@ -34,6 +42,7 @@ import {
   NO_TIER,
 } from './rule-counters.ts'
 import type { Change, KeyGroup, RunTimeLimits } from './run-time-limits.ts'
+import { withUnfitTiersApart } from './shared-counter.ts'
 
 /** A rule that does not apply to a request, and why. */
 export interface Unmatched {
@@ -100,10 +109,10 @@ export class RuleBook {
 
   constructor(definition: RulesDefinition, options: RuleBookOptions = {}) {
     const { version, runTimeLimits } = options
-    this.definition = definition
+    this.definition = withUnfitTiersApart(definition)
     this.#options = options
     const coreRules = new Map<string, Rule>()
-    const entries = createRuleEntries(definition, runTimeLimits, coreRules)
+    const entries = createRuleEntries(this.definition, runTimeLimits, coreRules)
     this.#entries = new Map(entries.map((entry) => [entry.rule.name, entry]))
     this.hasCanaries = entries.some(({ canaries }) => canaries !== undefined)
     this.#simpleCosts = new Map(
@@ -192,8 +201,8 @@ export class RuleBook {
     const entry = this.#entries.get(rule)
     if (entry === undefined) return undefined
     const name = givenTier(entry.rule, factsFromDescriptors(descriptor))
-    if (name === undefined || entry.tiers.has(name)) return undefined
-    return { name, similar: nearestWord(name.trim(), entry.tiers.keys()) }
+    if (name === undefined || findTier(entry, name) !== undefined) return undefined
+    return { name, similar: nearestWord(foldSelector(name), entry.tiers.keys()) }
   }
 
   /**

@@ -128,6 +128,7 @@ function compileRule(
             template: compileTemplate(rule.tier),
             fallback: required(rule.tier_default),
             ...(rule.tiers_count === 'together' && { countsTogether: true }),
+            ...(rule.tiers_count === 'apart' && { countsApart: true }),
           },
         }),
   }

@@ -154,7 +154,7 @@ export const REFUSALS: readonly Refusal[] = [
     reason: 'a check that contains its limits has no tier',
     instead: 'such checks count apart from those of the tiers',
     message: () =>
-      'checks that contain their limits have no tier, so they count apart from the other checks of their key: set tiers_count: together, or remove limits_from_request, or send limits with every check and remove the tier',
+      'checks that contain their limits have no tier, so they count apart from the other checks of their key: remove tiers_count: apart or limits_from_request, or send limits with every check and remove the tier',
   },
   {
     feature: 'leases',

@@ -67,8 +67,8 @@ const TiersCountSchema = Type.Enum(['apart', 'together'], {
   type: 'string',
   title: 'one of apart and together',
   description:
-    'What happens when the tier of a key changes. apart (the default): each tier has its own counts. together: the key keeps what it has used.',
-  default: 'apart',
+    'What happens when the tier of a key changes. together (the default): the key keeps what it has used. apart: each tier has its own counts.',
+  default: 'together',
 })
 
 const ModeSchema = Type.Enum([...MODES], {

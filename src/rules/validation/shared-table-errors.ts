@@ -1,18 +1,15 @@
-import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { SHARED_TABLES_MAX } from '../../core/limiter/check-validation.ts'
-import { createLimit } from '../../core/limiter/limit.ts'
-import { sharedTableName } from '../../core/limiter/tables/shared-table.ts'
 import { canHaveOtherLimits, SHARED_NAME_LENGTH_MAX } from '../book/counter-name.ts'
-import { areTooLongForName, countedLimits } from '../book/rule-counters.ts'
-import { countsTiersTogether, type LimitSet, type RulesDefinition } from '../definition.ts'
+import { areTooLongForRule, countSharedTables } from '../book/shared-counter.ts'
+import { isTiered, type RuleDefinition, type RulesDefinition } from '../definition.ts'
 
 /** Finds rules whose names are too long for individual limits. */
 export function validateNameLengths({ rules, overrides }: RulesDefinition): UnlocatedError[] {
   const overridden = new Set(overrides.map(({ rule }) => rule))
   return rules.flatMap((rule, index): UnlocatedError[] => {
     const { name, limitsFromRequest } = rule
-    const isTogether = countsTiersTogether(rule)
+    const isTogether = demandsTogether(rule)
     const hasIndividualLimits =
       isTogether || overridden.has(name) || limitsFromRequest !== undefined
     if (!hasIndividualLimits || canHaveOtherLimits(name)) return []
@@ -25,9 +22,9 @@ export function validateNameLengths({ rules, overrides }: RulesDefinition): Unlo
 
 /** Finds tiers whose limits a check cannot carry, as it must if the tiers count together. */
 export function validateTierLengths({ rules, tiers }: RulesDefinition): UnlocatedError[] {
-  const together = rules.filter(countsTiersTogether)
+  const together = rules.filter(demandsTogether)
   return tiers.flatMap(({ name, limits }): UnlocatedError[] => {
-    const rule = together.find((one) => areTooLongForName(one.name, countedLimits(one, limits)))
+    const rule = together.find((one) => areTooLongForRule(one, limits))
     if (rule === undefined) return []
     const message = `tier "${name}" has too many limits for rule "${rule.name}" with tiers_count: together: use fewer`
     return [{ path: ['tiers', name, 'limits'], at: 'key', code: 'malformed_value', message }]
@@ -35,29 +32,19 @@ export function validateTierLengths({ rules, tiers }: RulesDefinition): Unlocate
 }
 
 /** Finds rules whose overrides and tiers need more shared key tables than a rule can have. */
-export function validateSharedTables({
-  rules,
-  tiers,
-  overrides,
-}: RulesDefinition): UnlocatedError[] {
-  const limitsByRule = new Map<string, Set<LimitSet>>(rules.map(({ name }) => [name, new Set()]))
-  for (const { rule, limits } of overrides) limitsByRule.get(rule)?.add(limits)
-  return rules.flatMap((rule): UnlocatedError[] => {
-    const isTogether = countsTiersTogether(rule)
-    const ofTiers = isTogether ? tiers.map(({ limits }) => limits) : []
-    const names = new Set([...ofTiers, ...(limitsByRule.get(rule.name) ?? [])].map(sharedTableOf))
-    if (names.size <= SHARED_TABLES_MAX) return []
-    const message = `the ${isTogether ? 'tiers and ' : ''}overrides of rule "${rule.name}" have ${names.size} different periods or refill times, and at most ${SHARED_TABLES_MAX} are possible: use fewer`
+export function validateSharedTables(definition: RulesDefinition): UnlocatedError[] {
+  const overridden = new Set(definition.overrides.map(({ rule }) => rule))
+  return definition.rules.flatMap((rule): UnlocatedError[] => {
+    const isTogether = demandsTogether(rule)
+    if (!isTogether && !overridden.has(rule.name)) return []
+    const count = countSharedTables(rule, definition, isTogether)
+    if (count <= SHARED_TABLES_MAX) return []
+    const message = `the ${isTogether ? 'tiers and ' : ''}overrides of rule "${rule.name}" have ${count} different periods or refill times, and at most ${SHARED_TABLES_MAX} are possible: use fewer`
     const path = [isTogether ? 'tiers' : 'overrides']
     return [{ path, at: 'key', code: 'too_many_tables', message }]
   })
 }
 
-/** The name of the key table that keys with these limits share, without the rule. */
-export function sharedTableOf(limits: LimitSet): string {
-  if (typeof limits === 'string') return ''
-  return sharedTableName(
-    '',
-    limits.map((policy) => createLimit(policy, GOSSIP_INTERVAL_MS, true)),
-  )
+function demandsTogether({ limits }: RuleDefinition): boolean {
+  return isTiered(limits) && limits.countsTogether === true
 }

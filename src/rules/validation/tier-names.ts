@@ -2,6 +2,7 @@ import { quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import type { YamlDocument } from '../../base/documents/yaml-document.ts'
 import type { TierChoice } from '../definition.ts'
 import type { KeyTemplate } from '../matching/key-template.ts'
+import { foldSelector } from '../matching/selector.ts'
 import { matchesText } from '../matching/wildcard.ts'
 import { isMapping } from './limit-errors.ts'
 
@@ -41,7 +42,7 @@ export function restoreTierNames({ value, textAt }: YamlDocument): NamedTiers {
 
 /** Whether some request can have this tier. */
 export function mayChoose({ template, fallback }: TierChoice, tier: string): boolean {
-  return fallback === tier || matchesText(templatePattern(template), tier)
+  return fallback === tier || matchesText(foldSelector(templatePattern(template)), tier)
 }
 
 /** A pattern that matches every possible text of the template, and more. */

@@ -16,7 +16,6 @@ import type {
 } from '../../telemetry/metrics/check-counters.ts'
 import type { Driver } from '../driver.ts'
 import { type CheckInput, isHeld, subjectOf } from './rule-evaluator.ts'
-import type { TierCaseWarning } from './tier-case-warning.ts'
 import type { WaitingRoom } from './waiting/waiting-room.ts'
 
 /** Counts the results of checks and adjustments in the metrics, and shows them to the observer. */
@@ -25,20 +24,17 @@ export class CheckRecorder {
   readonly #counters: CheckCounters
   readonly #waitingRoom: Pick<WaitingRoom, 'isClosed'>
   readonly #observer: CheckObserver | undefined
-  readonly #tierCaseWarning: TierCaseWarning | undefined
 
   constructor(
     driver: Pick<Driver, 'book'>,
     counters: CheckCounters,
     waitingRoom: Pick<WaitingRoom, 'isClosed'>,
     observer: CheckObserver | undefined,
-    tierCaseWarning: TierCaseWarning | undefined,
   ) {
     this.#driver = driver
     this.#counters = counters
     this.#waitingRoom = waitingRoom
     this.#observer = observer
-    this.#tierCaseWarning = tierCaseWarning
   }
 
   /** Records a check with its latency, and returns its result. */
@@ -80,7 +76,6 @@ export class CheckRecorder {
       const hasLeft = subject.signal?.aborted || (this.#waitingRoom.isClosed && isHeld(input))
       if (!result.allowed && hasLeft) return 'none'
       this.#observer?.observe(result, subject, this.#costsOf(input, result))
-      this.#tierCaseWarning?.observe(input, result)
       return this.#counters.countAnswer(result)
     }
     // The shedding has counted it, like requests that are rejected unread.

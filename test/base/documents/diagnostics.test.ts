@@ -399,7 +399,7 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
   [
     'limits_beside_tiers',
     rule(
-      'limits_from_request: true\n    tier: free\n    tier_default: free',
+      'limits_from_request: true\n    tier: free\n    tier_default: free\n    tiers_count: apart',
       'tiers: { free: { limits: unlimited } }\n',
     ),
     `${AT}:4:26`,

@@ -23,7 +23,7 @@ const TIERS = {
   staff: { limits: 'unlimited' },
   none: { limits: [{ rate: '0/s' }] },
 }
-const APART = { tier: '{descriptor.plan}', tier_default: 'free' }
+const APART = { tier: '{descriptor.plan}', tier_default: 'free', tiers_count: 'apart' }
 const TOGETHER = { ...APART, tiers_count: 'together' }
 const OF_REQUESTS = { name: 'api', limits: 'unlimited', limits_from_request: true }
 const inTier = (tier: string, cost: number) => ({

@@ -141,7 +141,9 @@ export function rulesOf({ properties, limits, override, other }: RulesFile, key:
     return { name, match: { descriptor: { [name]: '*' } }, key: `{descriptor.${name}}` }
   }
   const hasTiers = properties.tier !== undefined
-  const own = hasTiers ? { tier_default: 'free' } : { limits: limits.free }
+  const own = hasTiers
+    ? { tier_default: 'free', tiers_count: properties.tiers_count ?? 'apart' }
+    : { limits: limits.free }
   return {
     version: 1,
     ...(hasTiers && { tiers: { free: { limits: limits.free }, pro: { limits: limits.pro } } }),

@@ -23,6 +23,7 @@ rules:
     key: "{header.x-api-key}"
     tier: "{descriptor.plan}"
     tier_default: free
+    tiers_count: apart
   - name: login
     match: { method: POST, path: /login, host: "*.example.com" }
     key: "{ip/24,64}"
@@ -128,7 +129,7 @@ describe('leases', () => {
 tiers:
   free: { limits: [{ rate: 100/s }] }
 rules:
-  - { name: hot, tier: "{descriptor.plan}", tier_default: free, leases: true, block: 5m }
+  - { name: hot, tier: "{descriptor.plan}", tier_default: free, tiers_count: apart, leases: true, block: 5m }
   - { name: cold, limits: [{ rate: 100/s }] }
 overrides:
   - { rule: hot, key: vip, limits: [{ rate: 500/s }] }

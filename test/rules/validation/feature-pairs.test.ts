@@ -24,7 +24,7 @@ const LIMITS = {
 }
 
 const SETTINGS = {
-  tiers: {},
+  tiers: { tiers_count: 'apart' },
   tiers_together: { tiers_count: 'together' },
   per_region: {},
   request_limits: { limits_from_request: true },

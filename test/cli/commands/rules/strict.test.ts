@@ -20,8 +20,8 @@ const COLUMNS: readonly (readonly [limits: string, rest?: string])[] = [
   ['limits: [{ algorithm: concurrency, count: 50, expires: 1m }]'],
   ['limits: [{ rate: 0/month }]'],
   ['limits: unlimited'],
-  [TIERED, TIERS],
-  [`${TIERED}, tiers_count: together`, TIERS.replace('10/m', '0/month')],
+  [`${TIERED}, tiers_count: apart`, TIERS],
+  [TIERED, TIERS.replace('10/m', '0/month')],
 ]
 
 /** What `--strict` says with each column. `.`: it passes. `w`: a warning fails it. `e`: an error. */
