@@ -1,5 +1,8 @@
-/** Rules read a number as its digits, and a `Date` as a billing day. Clients send it in ISO 8601. */
-export type DescriptorValue = string | number | bigint | Date
+/** Text, a number, or an object with a text form, such as an `ObjectId`. It counts as its text. */
+export type Id = string | number | bigint | { toString(): string }
+
+/** Rules read a `Date` as a billing day. Clients send it in ISO 8601. */
+export type DescriptorValue = Id | Date
 
 export type DescriptorValues = Readonly<Record<string, DescriptorValue>>
 
@@ -14,26 +17,22 @@ export type WithValues<Request> = Request extends readonly (infer Item)[]
           : Request[Name]
     }
 
+/** Undefined if the value is no id. */
+export function idText(value: unknown): string | undefined {
+  if (typeof value === 'string') return value
+  if (typeof value === 'bigint' || Number.isFinite(value)) return `${value}`
+  if (typeof value !== 'object' || Array.isArray(value) || ArrayBuffer.isView(value))
+    return undefined
+  const text: unknown = typeof value?.toString === 'function' && value.toString()
+  // Plain objects, promises, dates and whole records describe themselves with spaces.
+  return typeof text === 'string' && /^\S+$/.test(text) ? text : undefined
+}
+
 /** Values of other types stay as they are, so that the node reports them. */
 export function descriptorText(value: DescriptorValue | undefined): string | undefined {
   if (typeof value === 'string') return value
-  if (typeof value === 'number' || typeof value === 'bigint') return `${value}`
   // The dates of libraries have this method, too. An invalid one returns null.
-  const json: unknown = value?.toJSON?.()
+  const json: unknown = (value as Partial<Date> | undefined)?.toJSON?.()
   if (json === null) return `${value}`
-  return typeof json === 'string' ? json : (value as undefined)
-}
-
-type Texts = Readonly<Record<string, string>> | undefined
-
-/** Returns the same object if it has only text. */
-export function descriptorTexts(values: DescriptorValues | undefined): Texts {
-  let texts: Record<string, unknown> | undefined
-  for (const name in values) {
-    const text = descriptorText(values[name])
-    if (text === values[name]) continue
-    texts ??= { ...values }
-    texts[name] = text
-  }
-  return (texts ?? values) as Texts
+  return typeof json === 'string' ? json : (idText(value) ?? (value as undefined))
 }

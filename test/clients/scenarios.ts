@@ -48,14 +48,17 @@ scenario('sends the limits of a key', async ({ player, node, key }) => {
   expect(await player.check({ rule: 'own', key, limits })).toMatchObject({ remaining: 6 })
 })
 
-scenario('throws errors of the caller, and keeps asking', async ({ player, node, key }) => {
-  await player.create({ urls: [node.url] })
-  for (let call = 0; call < 6; call++) {
-    expect(await player.check({ rule: 'none', key })).toEqual({ error: 'unknown_rule' })
-  }
-  expect(await player.reserve({ rule: 'three', key, cost: 4 })).toEqual({ error: 'invalid_cost' })
-  expect(await player.check({ rule: 'three', key })).toMatchObject({ remaining: 2 })
-})
+scenario(
+  'keeps asking after an unknown rule, and throws errors of the caller',
+  async ({ player, node, key }) => {
+    await player.create({ urls: [node.url] })
+    for (let call = 0; call < 6; call++) {
+      expect(await player.check({ rule: 'none', key })).toMatchObject({ failure: 'unknown_rule' })
+    }
+    expect(await player.reserve({ rule: 'three', key, cost: 4 })).toEqual({ error: 'invalid_cost' })
+    expect(await player.check({ rule: 'three', key })).toMatchObject({ remaining: 2 })
+  },
+)
 
 scenario('reserves, and settles once', async ({ player, node, key }) => {
   await player.create({ urls: [node.url] })
@@ -113,7 +116,9 @@ scenario('checks several rules with one verdict', async ({ player, node, key }) 
   expect(await player.play({ op: 'wait', all, maxWaitMs: 100 })).toMatchObject({ allowed: false })
   expect(await remainingAt(node, key)).toBe(90)
   const unknown = [...all, { rule: 'none', key }]
-  expect(await player.play({ op: 'check', all: unknown })).toEqual({ error: 'unknown_rule' })
+  expect(await player.play({ op: 'check', all: unknown })).toMatchObject({
+    failure: 'unknown_rule',
+  })
 })
 
 scenario('reserves several rules, and settles each', async ({ player, node, key }) => {
@@ -260,7 +265,9 @@ scenario('reads the usage of 0 to 1,000 keys', async ({ player, node, key }) => 
   expect(read.keys?.map((one) => [one.key, one.usage?.length])).toEqual(keys.map((one) => [one, 8]))
   const tooMany = { rule: 'hundred', keys: [...keys, key] }
   expect(await player.usage(tooMany)).toEqual({ error: 'invalid_request' })
-  expect(await player.usage({ rule: 'none', keys: [key] })).toEqual({ error: 'unknown_rule' })
+  expect(await player.usage({ rule: 'none', keys: [key] })).toMatchObject({
+    failure: 'unknown_rule',
+  })
 })
 
 scenario(

@@ -16,7 +16,7 @@ export interface CommonClientOptions {
    * `onFailure`, or from a fallback for a slow owner.
    */
   readonly deadlineMs?: number
-  /** A token of the nodes' `dataTokenFile`, if they have one. */
+  /** A token of the nodes' `dataTokenFile`, if they have one. Default: the variable `WEIR_TOKEN`. */
   readonly token?: string | undefined
 }
 
@@ -26,6 +26,7 @@ export const COMMON_OPTIONS: OptionSpec<CommonClientOptions> = {
   token: undefined,
 }
 
+const TOKEN_VARIABLE = 'WEIR_TOKEN'
 const DEADLINE_MS_DEFAULT = 500
 const DEADLINE_MS_MAX = 60_000
 
@@ -39,16 +40,21 @@ export function readCommonOptions(options: CommonClientOptions) {
   if (!Number.isInteger(deadlineMs) || deadlineMs < 1 || deadlineMs > DEADLINE_MS_MAX) {
     throw new Error(`deadlineMs ${deadlineMs}: must be a whole number from 1 to ${DEADLINE_MS_MAX}`)
   }
-  // Without this check a misspelt value would silently act as one of the two.
-  if (onFailure !== 'open' && onFailure !== 'closed') {
-    throw new Error(`onFailure ${JSON.stringify(onFailure)}: must be "open" or "closed"`)
-  }
+  assertOnFailure(onFailure)
+  const given = options.token ?? (readVariable(TOKEN_VARIABLE)?.trim() || undefined)
   // A token from a file ends with a line break.
-  const token = typeof options.token === 'string' ? options.token.trim() : options.token
+  const token = typeof given === 'string' ? given.trim() : given
   if (token !== undefined && (typeof token !== 'string' || !/^[!-~]+$/.test(token))) {
-    throw new Error('token is not valid: pass one token of the dataTokenFile, without its name')
+    const source = given === options.token ? 'token' : TOKEN_VARIABLE
+    throw new Error(`${source} is not valid: pass one token of the dataTokenFile, without its name`)
   }
   return { onFailure, deadlineMs, token }
+}
+
+/** @throws Error for a misspelt value, which would silently act as one of the two. */
+export function assertOnFailure(onFailure: unknown): void {
+  if (onFailure === 'open' || onFailure === 'closed') return
+  throw new Error(`onFailure ${JSON.stringify(onFailure)}: must be "open" or "closed"`)
 }
 
 type Url = string | readonly string[]

@@ -1,4 +1,4 @@
-import type { DescriptorValues } from '../../base/descriptor-values.ts'
+import type { DescriptorValues, Id } from '../../base/descriptor-values.ts'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import type { LimitsInput, OtherDecision } from '../../rules/evaluation/rule-answer.ts'
 import type {
@@ -14,10 +14,10 @@ import type { KeysAnswer } from './keys-answer.ts'
 import type { Priority } from './priority.ts'
 
 /** One check. */
-export interface Check {
+export interface Check<Key extends Id = string> {
   readonly rule: string
-  /** Who is limited: any string. If it is empty or has more than 256 bytes, its SHA-256 is sent. */
-  readonly key: string
+  /** Who is limited: text or an id. If it is empty or has more than 256 bytes, its SHA-256 is sent. */
+  readonly key: Key
   /**
    * Tokens to take, a whole number from 0 (take none, only check) to the rule's smallest burst.
    * Default: the cost of the rule.
@@ -45,31 +45,31 @@ export interface Check {
 }
 
 /** One rule of a joint check, with its own key and cost. */
-export type Step = Omit<Check, 'compare' | 'maxWaitMs' | 'usage'>
+export type Step<Key extends Id = string> = Omit<Check<Key>, 'compare' | 'maxWaitMs' | 'usage'>
 
 /** Several rules with one verdict: all steps take their tokens, or none does. */
-export interface StepsCheck extends Pick<Check, 'maxWaitMs' | 'usage'> {
+export interface StepsCheck<Key extends Id = string> extends Pick<Check, 'maxWaitMs' | 'usage'> {
   /** 1 to 8 steps. No two of them have the same rule and key. */
-  readonly all: readonly Step[]
+  readonly all: readonly Step<Key>[]
 }
 
 /** The same check for many keys of one rule. */
 export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs' | 'usage'> {
   /** 1 to 1,000 keys. */
-  readonly keys: readonly string[]
+  readonly keys: readonly Id[]
 }
 
 /** A question about keys of one rule. A key's own values have precedence over those for all keys. */
 export interface UsageQuestion extends Pick<Check, 'rule' | 'descriptors' | 'limits'> {
   /** Up to 1,000 keys. */
-  readonly keys: readonly (string | Pick<Check, 'key' | 'descriptors' | 'limits'>)[]
+  readonly keys: readonly (Id | Pick<Check<Id>, 'key' | 'descriptors' | 'limits'>)[]
   /** Also shows what blocked keys have used, under the limits that they have without the block. */
   readonly includeBlocked?: boolean | undefined
 }
 
 /** A check whose cost is an estimate. */
-export interface ReserveCheck extends Omit<Check, 'compare' | 'maxWaitMs'> {
-  /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: 60,000. */
+export interface ReserveCheck extends Omit<Check<Id>, 'compare' | 'maxWaitMs'> {
+  /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: an hour. */
   readonly forMs?: number | undefined
   /**
    * How long the work may wait, 0 to 60,000. With it, `reserve` resolves when the work may start,
@@ -79,7 +79,7 @@ export interface ReserveCheck extends Omit<Check, 'compare' | 'maxWaitMs'> {
 }
 
 /** A joint check whose costs are estimates. One reservation settles all its steps. */
-export type ReserveStepsCheck = StepsCheck & Pick<ReserveCheck, 'forMs'>
+export type ReserveStepsCheck = StepsCheck<Id> & Pick<ReserveCheck, 'forMs'>
 
 /** The actual cost of a reservation. */
 export interface Settlement {
@@ -111,6 +111,8 @@ export interface CallOptions {
   readonly priority?: Priority
   /** The header `traceparent` of the work. The spans of the node continue this trace. */
   readonly traceparent?: string
+  /** Replaces the client's setting for this call. */
+  readonly onFailure?: 'open' | 'closed'
 }
 
 /**
@@ -127,21 +129,24 @@ export interface Client {
    */
   readonly failureCount: number
   /** Decides one check. If no node responds within `deadlineMs`, `onFailure` answers. */
-  check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer>
+  check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer>
   /**
    * Like `check`, but resolves when the work may start. Calls wait in the order of their arrival. It
    * is denied as soon as its turn cannot come within `maxWaitMs`, and then takes nothing. Answers
    * within `maxWaitMs` plus `deadlineMs`.
    */
   slot(
-    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
+    check: (Check<Id> | StepsCheck<Id>) & { readonly maxWaitMs: number },
     options?: CallOptions,
   ): Promise<ClientAnswer>
   /**
    * Decides up to 1,000 checks in one call, independently. The answers have the same order. An
    * invalid check has an error in place of its answer.
    */
-  checkAll(checks: readonly (Check | StepsCheck)[], options?: CallOptions): Promise<BatchAnswer[]>
+  checkAll(
+    checks: readonly (Check<Id> | StepsCheck<Id>)[],
+    options?: CallOptions,
+  ): Promise<BatchAnswer[]>
   /**
    * Decides many keys of one rule in one call, independently. This costs less than `checkAll`. Each
    * field of the answer is a list with one element for each key, in their order. If any key is
@@ -165,11 +170,13 @@ export interface Client {
   /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
   usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
   /** Returns tokens, never above the burst. The answer is the state of the key afterwards. */
-  refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  refund(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
-  penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  penalty(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Says how a service has answered, for a rule with `adapt`. Returns whether a node has it. */
   report(report: LoadReport, options?: CallOptions): Promise<boolean>
+  /** Counts a request whose proxy the application does not trust, for the next report to a node. */
+  noteUntrustedProxy?(): void
   /**
    * Waits for the calls in progress, at most until their deadline, and closes the connections. Can
    * be called twice.

@@ -6,28 +6,37 @@ import type { Upstream } from './routing/upstream.ts'
 const REPORT_PAUSE_MS = 1_000
 const COUNTED = 204
 
-/** Counts the checks that `onFailure` has decided, and reports them to a node that answers. */
+/**
+ * Counts the checks that `onFailure` has decided and the requests from an untrusted proxy, and reports
+ * them to a node that answers.
+ */
 export class FailureCounter {
   total = 0
-  #unreported = 0
+  readonly #unreported = { count: 0, untrustedProxy: 0 }
   #pausedUntilMs = Number.NEGATIVE_INFINITY
 
   add(checks: number): void {
     this.total += checks
-    this.#unreported += checks
+    this.#unreported.count += checks
   }
 
-  /** A count that the node does not confirm stays for the next report, so it may arrive twice. */
+  addUntrustedProxy(): void {
+    this.#unreported.untrustedProxy += 1
+  }
+
+  /** A number that the node does not confirm stays for the next report, so it may arrive twice. */
   reportTo(upstream: Upstream): void {
-    if (this.#unreported === 0 || upstream.refusesReports) return
+    const unreported = this.#unreported
+    if (unreported.count + unreported.untrustedProxy === 0 || upstream.refusesReports) return
     const nowMs = performance.now()
     if (nowMs < this.#pausedUntilMs) return
     this.#pausedUntilMs = nowMs + REPORT_PAUSE_MS
-    const count = Math.min(this.#unreported, REPORTED_FAILURES_MAX)
-    this.#unreported -= count
-    void upstream.sendReport(JSON.stringify({ count })).then((status) => {
+    const field = unreported.count > 0 ? 'count' : 'untrustedProxy'
+    const number = Math.min(unreported[field], REPORTED_FAILURES_MAX)
+    unreported[field] -= number
+    void upstream.sendReport(JSON.stringify({ count: 0, [field]: number })).then((status) => {
       if (status === COUNTED) return
-      this.#unreported += count
+      unreported[field] += number
       upstream.refusesReports = status !== undefined && !isTransient(status)
     })
   }

@@ -8,6 +8,8 @@ import type { Priority } from './priority.ts'
  * - `server_error`: any other status that the caller did not cause.
  * - `bad_answer`: not the response of a node; perhaps another server uses this address.
  * - `rule_not_loaded`: the node does not have the rule yet, but other nodes have other rules.
+ * - `unknown_rule`: no node has the rule.
+ * - `limits_not_accepted`: the rule lacks `limits_from_request`.
  * - `circuit_open`: no request was sent, because of recent failures or because the node asked for a
  *   pause.
  */
@@ -18,9 +20,23 @@ export const FAILURE_CODES = [
   'server_error',
   'bad_answer',
   'rule_not_loaded',
+  'unknown_rule',
+  'limits_not_accepted',
   'circuit_open',
 ] as const
 export type FailureCode = (typeof FAILURE_CODES)[number]
+
+/** Whether the application and the rules disagree. The node works, and decides other checks. */
+export function isRuleFailure(
+  code: unknown,
+): code is 'rule_not_loaded' | 'unknown_rule' | 'limits_not_accepted' {
+  return code === 'rule_not_loaded' || code === 'unknown_rule' || code === 'limits_not_accepted'
+}
+
+/** The rule that the detail of such a failure is about. A check can have several. */
+export function ruleNamedIn(detail: string): string | undefined {
+  return /\brule "([^"]*)"/.exec(detail)?.[1]
+}
 
 /**
  * A failure of the limiter, not an error of the caller. The option `onFailure` gives the answer.

@@ -1,7 +1,6 @@
-import { descriptorTexts } from '../../base/descriptor-values.ts'
+import type { Id } from '../../base/descriptor-values.ts'
 import type { FieldWarnings } from '../../base/options/field-warnings.ts'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
-import type { RejectionCode } from '../../core/limiter/check.ts'
 import {
   type BatchAnswer,
   type ClientAnswer,
@@ -33,11 +32,12 @@ import type {
   StepsSettlement,
   UsageQuestion,
 } from './client.ts'
-import { type FailureCode, LimiterFailure } from './failure.ts'
+import { assertOnFailure } from './client-options.ts'
+import { isRuleFailure, LimiterFailure } from './failure.ts'
 import { FailureCounter } from './failure-counter.ts'
-import { fittingKey, type Sha256 } from './keys.ts'
+import { descriptorTexts, fittingKey, keyText, type Sha256 } from './keys.ts'
 import { fallbackKeys, type KeysAnswer, parseKeysAnswer } from './keys-answer.ts'
-import { loggedFailures, OutageLog } from './outage-log.ts'
+import { loggedFailures, OutageLog, ruleFailureText } from './outage-log.ts'
 import { noteEndpoints } from './own-requests.ts'
 import { isLikeNode } from './platform.ts'
 import { PRIORITIES } from './priority.ts'
@@ -47,6 +47,8 @@ import { type Hold, type NodeRequest, sendWithFailover } from './routing/failove
 import { Router } from './routing/router.ts'
 import type { Upstream } from './routing/upstream.ts'
 import { waitForSlot } from './wait-for-slot.ts'
+import { warn } from './warn.ts'
+import { WarningLog } from './warning-log.ts'
 
 export interface HttpClientOptions {
   readonly onFailure: 'open' | 'closed'
@@ -102,7 +104,8 @@ export class HttpClient implements Client {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions
-  readonly #outageLog: OutageLog
+  readonly #outageLogs = { open: new OutageLog('open'), closed: new OutageLog('closed') }
+  readonly #ruleLog = new WarningLog(warn)
   readonly #failures = new FailureCounter()
   readonly #probesInBackground: boolean
   #running = 0
@@ -116,7 +119,6 @@ export class HttpClient implements Client {
     this.#options = options
     // While another node answers the call, a probe has time even if the host freezes the program afterwards.
     this.#probesInBackground = options.isLongLived || (isLikeNode && upstreams.length > 1)
-    this.#outageLog = new OutageLog(options.onFailure)
     for (const upstream of upstreams) upstream.onResponse = () => this.#failures.reportTo(upstream)
     noteEndpoints(upstreams.map(({ endpoint }) => endpoint))
   }
@@ -125,7 +127,11 @@ export class HttpClient implements Client {
     return this.#failures.total
   }
 
-  check(check: Check | StepsCheck, options?: CallOptions): Promise<ClientAnswer> {
+  noteUntrustedProxy(): void {
+    this.#failures.addUntrustedProxy()
+  }
+
+  check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer> {
     try {
       return this.#check(this.#toBody(check), false, options)
     } catch (error) {
@@ -134,7 +140,7 @@ export class HttpClient implements Client {
   }
 
   async slot(
-    check: (Check | StepsCheck) & { readonly maxWaitMs: number },
+    check: (Check<Id> | StepsCheck<Id>) & { readonly maxWaitMs: number },
     options?: CallOptions,
   ): Promise<ClientAnswer> {
     if (check.maxWaitMs === undefined) {
@@ -177,14 +183,14 @@ export class HttpClient implements Client {
         check,
         waits,
         isRepeatable: true,
-        fallback: (failure) => this.#fallbackOf(check, failure, waits),
+        fallback: (failure) => this.#fallbackOf(check, failure, waits, options),
       },
       options,
     )
   }
 
   async checkAll(
-    checks: readonly (Check | StepsCheck)[],
+    checks: readonly (Check<Id> | StepsCheck<Id>)[],
     options?: CallOptions,
   ): Promise<BatchAnswer[]> {
     const bodies = checks.map((check) => this.#toBody(check))
@@ -195,11 +201,11 @@ export class HttpClient implements Client {
         isRepeatable: true,
         parse: ({ body }) =>
           parseBatchAnswers(body, checks.length).map((answer, index) =>
-            this.#withFallback(answer, firstStepOf(checks[index]).rule),
+            this.#withFallback(answer, firstStepOf(bodies[index]).rule, options),
           ),
         probe: () => probeOf(bodies[0]),
         fallback: (failure) =>
-          checks.map((check) => this.#fallback(firstStepOf(check).rule, failure)),
+          bodies.map((check) => this.#fallback(firstStepOf(check).rule, failure, options)),
       },
       options,
     )
@@ -209,8 +215,8 @@ export class HttpClient implements Client {
     this.#options.fieldWarnings?.examine(check)
     const { rule, cost, limits } = check
     const descriptors = descriptorTexts(check.descriptors)
-    const fit = (key: string) => fittingKey(key, this.#options.sha256)
-    const keys = Array.isArray(check.keys) ? check.keys.map(fit) : check.keys
+    const fit = (key: Id) => fittingKey(key, this.#options.sha256)
+    const keys = Array.isArray(check.keys) ? check.keys.map(fit) : (check.keys as readonly string[])
     return this.#call<KeysAnswer>(
       {
         path: CHECK_PATH,
@@ -219,7 +225,7 @@ export class HttpClient implements Client {
         parse: ({ body }) => parseKeysAnswer(body, keys.length),
         probe: () => probeOf({ rule, key: keys?.[0] ?? '', descriptors, limits }),
         fallback: (failure) =>
-          fallbackKeys(this.#fallback(rule, failure, keys.length), keys.length),
+          fallbackKeys(this.#fallback(rule, failure, options, keys.length), keys.length),
       },
       options,
     )
@@ -231,7 +237,8 @@ export class HttpClient implements Client {
     const descriptors = descriptorTexts(question.descriptors)
     if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
     const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {
-      return typeof one === 'object' && one !== null ? one : { key: one }
+      const isQuestion = typeof one === 'object' && one !== null && 'key' in one
+      return isQuestion ? { ...one, key: keyText(one.key) } : { key: keyText(one) }
     })
     const keys = asked.map((one) => {
       const key = fittingKey(one.key, this.#options.sha256)
@@ -285,7 +292,7 @@ export class HttpClient implements Client {
         check,
         waits: true,
         isRepeatable: false,
-        fallback: (failure): FallbackAnswer => this.#fallbackOf(check, failure, waits),
+        fallback: (failure): FallbackAnswer => this.#fallbackOf(check, failure, waits, options),
       },
       options,
     )
@@ -315,14 +322,14 @@ export class HttpClient implements Client {
     )
   }
 
-  async refund(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+  async refund(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
       { ...ADJUSTMENT, path: '/v1/refund', check: this.#toAdjustment(check) },
       options,
     )
   }
 
-  async penalty(check: Check, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+  async penalty(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment> {
     return this.#callForKey<FailedAdjustment>(
       { ...ADJUSTMENT, path: '/v1/penalty', check: this.#toAdjustment(check) },
       options,
@@ -343,7 +350,7 @@ export class HttpClient implements Client {
     )
   }
 
-  #toBody(check: Check | StepsCheck): Check | StepsCheck {
+  #toBody(check: Check<Id> | StepsCheck<Id>): Check | StepsCheck {
     this.#options.fieldWarnings?.examine(check)
     if (isJoint(check) && Array.isArray(check.all)) {
       for (const step of check.all) this.#options.fieldWarnings?.examine(step)
@@ -352,7 +359,7 @@ export class HttpClient implements Client {
   }
 
   /** Programs often give back what they have checked, with the same object. */
-  #toAdjustment(check: Check): Check | StepsCheck {
+  #toAdjustment(check: Check<Id>): Check | StepsCheck {
     return { ...this.#toBody(check), usage: undefined }
   }
 
@@ -408,7 +415,8 @@ export class HttpClient implements Client {
 
   /** Every check takes this path, so it makes only one promise. */
   #call<Result>(call: Call<Result>, options: CallOptions = NO_OPTIONS): Promise<Result> {
-    const { signal, priority } = options
+    const { signal, priority, onFailure } = options
+    if (onFailure !== undefined) assertOnFailure(onFailure)
     if (this.#closed !== undefined) throw new Error('The client is closed: create another one.')
     if (priority !== undefined && !PRIORITIES.includes(priority)) {
       throw new Error(`priority ${JSON.stringify(priority)}: use ${PRIORITIES.join(', ')}`)
@@ -428,7 +436,8 @@ export class HttpClient implements Client {
       sendWithFailover(call, candidates, sendOptions, {
         resolve: (value) => {
           this.#onEnd(held)
-          this.#outageLog.onAnswer()
+          this.#outageLogs.open.onAnswer()
+          this.#outageLogs.closed.onAnswer()
           resolve(value)
         },
         reject: (error) => {
@@ -478,44 +487,62 @@ export class HttpClient implements Client {
     for (const upstream of this.#upstreams) upstream.destroy()
   }
 
-  /** Replaces the rejection of a check that another node, or this one later, could answer. */
-  #withFallback(answer: Decided | RejectedCheck, rule: string): BatchAnswer {
+  /** Replaces the rejection of a check that is no error of the caller. */
+  #withFallback(answer: Decided | RejectedCheck, rule: string, options?: CallOptions): BatchAnswer {
     if (!('error' in answer)) return answer
-    const { detail } = answer.error
-    const code = FAILURES_IN_BATCHES.get(answer.error.code)
-    if (code === undefined) return answer
-    return this.#fallback(rule, new LimiterFailure(detail, { code, mayBeCounted: false }))
+    const { code: given, detail } = answer.error
+    if (given !== 'overloaded' && !isRuleFailure(given)) return answer
+    const code = given === 'overloaded' ? 'unavailable' : given
+    return this.#fallback(rule, new LimiterFailure(detail, { code, mayBeCounted: false }), options)
   }
 
   /** A call that waits may ask again after a failure, so it counts only its last answer. */
-  #fallbackOf(check: CheckBody, cause: LimiterFailure, waits: boolean): FallbackAnswer {
-    const { rule } = firstStepOf(check)
-    return waits ? this.#uncountedFallback(rule, cause, 1) : this.#fallback(rule, cause)
+  #fallbackOf(
+    check: CheckBody,
+    cause: LimiterFailure,
+    waits: boolean,
+    options?: CallOptions,
+  ): FallbackAnswer {
+    if (!waits) this.#failures.add(1)
+    return this.#uncountedFallback(firstStepOf(check).rule, cause, options, 1)
   }
 
-  #fallback(rule: string, cause: LimiterFailure, checks = 1): FallbackAnswer {
+  #fallback(
+    rule: string,
+    cause: LimiterFailure,
+    options?: CallOptions,
+    checks = 1,
+  ): FallbackAnswer {
     this.#failures.add(checks)
-    return this.#uncountedFallback(rule, cause, checks)
+    return this.#uncountedFallback(rule, cause, options, checks)
   }
 
-  #uncountedFallback(rule: string, cause: LimiterFailure, checks: number): FallbackAnswer {
-    this.#outageLog.onFallback(cause, checks)
+  #uncountedFallback(
+    rule: string,
+    cause: LimiterFailure,
+    options: CallOptions | undefined,
+    checks: number,
+  ): FallbackAnswer {
+    const onFailure = options?.onFailure ?? this.#options.onFailure
     const failure = { code: cause.code, detail: cause.message }
+    const answer: FallbackAnswer =
+      onFailure === 'open'
+        ? { allowed: true, rule, reason: 'fallback_open', retryAfterMs: 0, failure }
+        : { allowed: false, rule, reason: 'overloaded', retryAfterMs: this.#retryInMs(), failure }
+    if (isRuleFailure(cause.code)) {
+      const text = ruleFailureText(answer)
+      this.#ruleLog.everyMinute(text, text)
+    } else this.#outageLogs[onFailure].onFallback(cause, checks)
     loggedFailures.add(failure)
-    if (this.#options.onFailure === 'open') {
-      return { allowed: true, rule, reason: 'fallback_open', retryAfterMs: 0, failure }
-    }
+    return answer
+  }
+
+  #retryInMs(): number {
     const nowMs = performance.now()
-    const retryInMs = this.#upstreams.map(({ circuitBreaker }) => circuitBreaker.retryInMs(nowMs))
-    const retryAfterMs = Math.ceil(Math.min(...retryInMs)) || CIRCUIT_PROBE_MS
-    return { allowed: false, rule, reason: 'overloaded', retryAfterMs, failure }
+    const pauses = this.#upstreams.map(({ circuitBreaker }) => circuitBreaker.retryInMs(nowMs))
+    return Math.ceil(Math.min(...pauses)) || CIRCUIT_PROBE_MS
   }
 }
-
-const FAILURES_IN_BATCHES: ReadonlyMap<RejectionCode, FailureCode> = new Map([
-  ['rule_not_loaded', 'rule_not_loaded'],
-  ['overloaded', 'unavailable'],
-])
 
 function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
   const { code, message, mayBeCounted } = failure

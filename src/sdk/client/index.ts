@@ -1,3 +1,4 @@
+export type { Id } from '../../base/descriptor-values.ts'
 export type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 export type {
   BatchAnswer,

@@ -1,4 +1,11 @@
+import {
+  type DescriptorValues,
+  descriptorText,
+  type Id,
+  idText,
+} from '../../base/descriptor-values.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
+import { WeirRequestError } from './request-error.ts'
 
 /** Returns the SHA-256 of the UTF-8 bytes of a text, in hexadecimal digits. */
 export type Sha256 = (text: string) => string
@@ -8,9 +15,50 @@ const SHORT_LENGTH_MAX = Math.floor(KEY_BYTES_MAX / 3)
 const encoder = new TextEncoder()
 const room = new Uint8Array(KEY_BYTES_MAX)
 
-/** Replaces a key that is empty or too long. What is no text stays, so that the node reports it. */
-export function fittingKey(key: string, sha256: Sha256): string {
-  if (typeof key !== 'string') return key
+/** @throws WeirRequestError if the value is no id. As text, many users would share it. */
+export function keyText(value: unknown): string {
+  const text = idText(value)
+  if (text === undefined) throw noId('invalid_key', 'the key', value)
+  return text
+}
+
+type Texts = Readonly<Record<string, string>> | undefined
+
+/**
+ * Returns the same object if it has only text.
+ *
+ * @throws WeirRequestError for a value that is neither an id nor a date.
+ */
+export function descriptorTexts(values: DescriptorValues | undefined): Texts {
+  let texts: Record<string, unknown> | undefined
+  for (const name in values) {
+    const value = values[name]
+    if (typeof value === 'string' || value === undefined) continue
+    const text = descriptorText(value)
+    if (typeof text !== 'string') throw noId('invalid_request', `the descriptor "${name}"`, value)
+    texts ??= { ...values }
+    texts[name] = text
+  }
+  return (texts ?? values) as Texts
+}
+
+function noId(code: string, subject: string, value: unknown): WeirRequestError {
+  const detail = `${subject} is ${kindOf(value)}: use text, a number, or an id with a text form, such as an ObjectId`
+  return new WeirRequestError(code, detail, 400)
+}
+
+/** Objects can have secrets, so their content is not shown. */
+function kindOf(value: unknown): string {
+  if (Object(value) !== value) return String(value)
+  const name: unknown = Object.getPrototypeOf(value)?.constructor?.name ?? 'Object'
+  if (name === 'Object') return 'a plain object'
+  return name === 'Array' ? 'a list' : `a ${name}`
+}
+
+/** The text of an id, or its hash if it is empty or too long. A missing key stays, so that the node reports it. */
+export function fittingKey(id: Id, sha256: Sha256): string {
+  if (id === undefined) return id
+  const key = typeof id === 'string' ? id : keyText(id)
   const fits =
     key.length <= SHORT_LENGTH_MAX ? key !== '' : encoder.encodeInto(key, room).read === key.length
   return fits ? key : `sha256:${sha256(key)}`

@@ -1,4 +1,5 @@
-import { ForeignResponse, type LimiterFailure } from './failure.ts'
+import type { FallbackAnswer } from './answer.ts'
+import { ForeignResponse, type LimiterFailure, ruleNamedIn } from './failure.ts'
 import { warn } from './warn.ts'
 
 /** The beginning of an outage is logged at most this often. */
@@ -6,6 +7,15 @@ const PAUSE_MS = 10_000
 
 /** The failures in answers of Weir's clients. An app's own client may log nothing. */
 export const loggedFailures = new WeakSet<object>()
+
+/** Names the rule about which the application and the nodes disagree. */
+export function ruleFailureText({ allowed, rule, failure }: FallbackAnswer): string {
+  const [policy, effect] = allowed
+    ? ['open', 'it limits nothing']
+    : ['closed', 'its checks are refused']
+  const name = ruleNamedIn(failure.detail) ?? rule
+  return `Weir fails ${policy} for the rule "${name}", so ${effect} (${failure.code}): ${failure.detail}`
+}
 
 /** Says once that checks get the answer of `onFailure`, and once that this has ended. */
 export class OutageLog {

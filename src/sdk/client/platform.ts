@@ -12,7 +12,11 @@ const host: Host = globalThis
 export const isLikeNode =
   host.process?.versions?.node !== undefined && host.navigator?.userAgent !== 'Cloudflare-Workers'
 
-/** A variable of the environment. Undefined also on a host that has no `process`. */
+/** A variable of the environment. Undefined also on a host that has no `process`, or forbids to read it, as Deno can. */
 export function readVariable(name: string): string | undefined {
-  return host.process?.env?.[name]
+  try {
+    return host.process?.env?.[name]
+  } catch {
+    return undefined
+  }
 }

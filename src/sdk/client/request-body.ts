@@ -1,19 +1,24 @@
-import { descriptorTexts } from '../../base/descriptor-values.ts'
+import type { Id } from '../../base/descriptor-values.ts'
 import type { Check, Step, StepsCheck } from './client.ts'
-import { fittingKey, type Sha256 } from './keys.ts'
+import { descriptorTexts, fittingKey, type Sha256 } from './keys.ts'
 
 /** The body of a request about one key, or about the keys of several steps. */
 export type CheckBody = (Check | StepsCheck) & { readonly forMs?: number | undefined }
 
-export function isJoint(check: Check | StepsCheck): check is StepsCheck {
-  return (check as Partial<StepsCheck>).all !== undefined
+export function isJoint<Key extends Id>(
+  check: Check<Key> | StepsCheck<Key>,
+): check is StepsCheck<Key> {
+  return (check as Partial<StepsCheck<Key>>).all !== undefined
 }
 
 /**
  * Copies only the known fields, and hashes keys that do not fit. Undefined fields are not sent. A
  * check with both `rule` and `all` keeps both, so that the node reports the mistake.
  */
-export function toRequestBody(check: Check | StepsCheck, sha256: Sha256): Check | StepsCheck {
+export function toRequestBody(
+  check: Check<Id> | StepsCheck<Id>,
+  sha256: Sha256,
+): Check | StepsCheck {
   const { rule, cost, limits, compare, maxWaitMs } = check as Check
   const descriptors = descriptorTexts((check as Check).descriptors)
   const usage = check.usage || undefined
@@ -21,11 +26,11 @@ export function toRequestBody(check: Check | StepsCheck, sha256: Sha256): Check 
   if (!isJoint(check)) return { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage }
   const all = Array.isArray(check.all)
     ? check.all.map((step) => toStepBody(step, fittingKey(step.key, sha256)))
-    : check.all
+    : (check.all as readonly Step[])
   return { all, rule, key, cost, descriptors, limits, compare, maxWaitMs, usage }
 }
 
-function toStepBody({ rule, cost, descriptors, limits }: Step, key: string): Step {
+function toStepBody({ rule, cost, descriptors, limits }: Step<Id>, key: string): Step {
   return { rule, key, cost, descriptors: descriptorTexts(descriptors), limits }
 }
 

@@ -1,5 +1,5 @@
 /**
- * An error of the caller, to which `onFailure` does not apply: an unknown rule, a cost above the
+ * An error of the caller, to which `onFailure` does not apply: an invalid key, a cost above the
  * burst, or a wrong token. Nothing was counted.
  */
 export class WeirRequestError extends Error {

@@ -1,4 +1,4 @@
-import type { DescriptorValues } from '../../base/descriptor-values.ts'
+import type { DescriptorValues, Id } from '../../base/descriptor-values.ts'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import type { ClientAnswer, FallbackAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
@@ -25,7 +25,7 @@ export interface RateLimitOptions {
   /** The name of a rule. */
   readonly rule: string
   /** Who is limited. Default: the key of the request's `address`. */
-  readonly key?: OfRequest<string>
+  readonly key?: OfRequest<Id>
   /** A request without a key gets 400 (`deny`, the default), or is not limited (`skip`). */
   readonly onMissingKey?: 'deny' | 'skip'
   /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */

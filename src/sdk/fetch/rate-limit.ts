@@ -1,11 +1,11 @@
-import { descriptorTexts } from '../../base/descriptor-values.ts'
 import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
-import { addressKey, fittingKey } from '../client/keys.ts'
+import { addressKey, descriptorTexts, fittingKey, keyText } from '../client/keys.ts'
 import { isOwnRequest } from '../client/own-requests.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import { WarningLog } from '../client/warning-log.ts'
 import { AllowedOrigins, originSet } from '../guard/cors-headers.ts'
 import {
   costDenial,
@@ -19,21 +19,21 @@ import {
   adjustWith,
   RESERVATION_MS_MAX,
   settleWith,
-  type UsedTokens,
+  stepsAfter,
   withOnFailure,
 } from '../guard/limiter-result.ts'
 import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 import {
   isBrowserPreflight,
-  keylessStep,
   Preflights,
   preflightAnswer,
+  refusesPreflight,
   unlessItFails,
 } from '../guard/preflights.ts'
 import { reportRejection, reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
-import { usedTokens } from '../guard/used-tokens.ts'
-import { WarningLog } from '../guard/warnings.ts'
+import { hasAddress, UntrustedProxies } from '../guard/untrusted-proxy.ts'
+import { type Ending, usedTokens } from '../guard/used-tokens.ts'
 import {
   type Awaitable,
   assertLimitOptions,
@@ -50,7 +50,7 @@ export type Handler = (answer: ClientAnswer | undefined) => Awaitable<Response>
 /**
  * Returns the response of the handler with the fields of the limit, or a denial.
  *
- * @throws WeirRequestError for an error of the caller, such as an unknown rule.
+ * @throws WeirRequestError for an error of the caller, such as a wrong access token.
  */
 export type Guard = (
   request: Request,
@@ -83,14 +83,11 @@ interface Admitted {
   readonly held: HeldTokens
 }
 
-/** How a request has ended. */
-interface Ending {
+interface EndedResponse extends Ending {
   readonly response: Response
-  /** Whether the client was still there when the response began. */
-  readonly isAnswered: boolean
-  /** Whether the client has left before the end of the body. */
-  readonly isCut: boolean
 }
+
+const PASS_ADDRESS = 'pass the last address of that header as { address }'
 
 class FetchGuard {
   readonly #options: RateLimitOptions
@@ -98,11 +95,15 @@ class FetchGuard {
   readonly #warnings = new WarningLog((text) => console.warn(`WeirWarning: ${printable(text)}`))
   readonly #origins = new AllowedOrigins(this.#warnings)
   readonly #listedOrigins: ReadonlySet<string>
-  readonly #preflights = new Preflights(this.#warnings)
+  readonly #preflights: Preflights
+  readonly #proxies: UntrustedProxies
 
   constructor(options: RateLimitOptions) {
     this.#options = options
     this.#listedOrigins = originSet(options.origins)
+    const fit = (key: string) => fittingKey(key, sha256)
+    this.#preflights = new Preflights(adjustWith(options.client), fit, this.#warnings)
+    this.#proxies = new UntrustedProxies(options.client, this.#warnings, PASS_ADDRESS)
   }
 
   async handle(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
@@ -119,52 +120,49 @@ class FetchGuard {
     assertValue('rateLimit', 'count', count, GUARD_OPTIONS.count)
     const header = (name: string) => request.headers.get(name) ?? undefined
     const isCors = isBrowserPreflight({ method: request.method, header })
-    const handler: Handler = (answer) => {
-      if (!isCors) this.#preflights.earn(context.address)
-      return next(answer)
+    const isReturning = !isCors && this.#preflights.haveCounted && request.headers.has('origin')
+    const handlerOf = (...steps: Check[]): Handler => {
+      if (!isReturning) return next
+      return async (answer) => {
+        if (!answer?.failure)
+          await this.#preflights.giveBack(steps, addressKey(context.address), true)
+        return next(answer)
+      }
     }
     const skips = () => this.#options.skip?.(request)
-    if ((await (isCors ? unlessItFails(skips) : skips())) === true) return handler(undefined)
-    const { rule, cost, onMissingKey } = this.#options
+    if ((await (isCors ? unlessItFails(skips) : skips())) === true) return handlerOf()(undefined)
     if (this.#options.key === undefined && !('address' in context)) {
       throw new Error(
         'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
       )
     }
-    if (!isCors) {
-      const key = await this.#keyOf(request, context)
-      if (key === undefined) return this.#withoutKey(request, handler)
-      const check = await this.#checkOf(request, key, cost)
-      return this.#limit({ request, check, count }, handler, context)
-    }
-    const given = await unlessItFails(() => this.#keyOf(request, context))
-    if (given === undefined && onMissingKey === 'skip') return handler(undefined)
-    if (!given)
-      return this.#preflight(
-        request,
-        keylessStep(rule, addressKey(context.address)),
-        handler,
-        context,
-      )
-    const { key } = withFittingKey({ rule, key: given })
-    const check = await unlessItFails(() => this.#checkOf(request, key, 0))
-    return this.#preflight(request, check ?? keylessStep(rule, key), handler, context)
+    if (isCors) return this.#preflight(request, next, context)
+    const key = await this.#keyOf(request, context)
+    if (key === undefined) return this.#withoutKey(request, handlerOf())
+    const check = await this.#checkOf(request, key, this.#options.cost, context)
+    return this.#limit({ request, check, count }, handlerOf(check), context)
   }
 
-  async #preflight(
-    request: Request,
-    check: Check,
-    handler: Handler,
-    { address }: RequestContext,
-  ): Promise<Response> {
-    const { client, usage } = this.#options
-    const given = await this.#preflights.ask([check], ([step = check]) =>
+  async #preflight(request: Request, next: Handler, context: RequestContext): Promise<Response> {
+    const { client, usage, onMissingKey } = this.#options
+    const key = await unlessItFails(() => this.#keyOf(request, context))
+    if (key === undefined && onMissingKey === 'skip') return next(undefined)
+    const { probe, count } = await this.#preflights.stepOf(
+      this.#options,
+      key || undefined,
+      addressKey(context.address),
+      (one) => this.#checkOf(request, one, 0, context),
+    )
+    const given = await this.#preflights.probe([probe], ([step = probe]) =>
       client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
     )
     const answer = given && this.#receive(request, preflightAnswer(given))
     if (answer?.allowed === false) return this.#deny(request, denialOf(answer), answer)
-    const denial = this.#preflights.admit([check], address)
-    return denial === undefined ? handler(answer) : this.#deny(request, denial)
+    const steps = answer && count ? [count()] : []
+    const [check] = answer?.failure ? stepsAfter(answer.failure, steps) : steps
+    if (check === undefined) return next(answer)
+    this.#examineProxy(request, context)
+    return this.#limit({ request, check, count: 'all' }, () => next(answer), context, true)
   }
 
   /** Applies `onFailure`, and reports a failure. */
@@ -189,12 +187,14 @@ class FetchGuard {
     { request, check, count }: Pick<Admitted, 'request' | 'check' | 'count'>,
     handler: Handler,
     context: RequestContext,
+    isPreflight = false,
   ): Promise<Response> {
     const { client, rule, maxWaitMs } = this.#options
     let answer: ReserveAnswer
     try {
       answer = await this.#ask(request, check, count)
     } catch (error) {
+      if (isPreflight && error instanceof WeirRequestError) return handler(undefined)
       const denial = costDenial(error, [check], this.#warnings)
       if (denial !== undefined) return this.#deny(request, denial)
       if (error instanceof WeirRequestError) reportRejection(error, this.#warnings)
@@ -203,8 +203,18 @@ class FetchGuard {
     }
     answer = this.#receive(request, answer)
     if (check.limits) GivenLimits.of(client).note(this, withFittingKey(check), this.#warnings)
-    if (!answer.allowed) return this.#deny(request, denialOf(answer), answer)
-    if (answer.failure !== undefined) return handler(answer)
+    if (!answer.allowed) {
+      if (isPreflight && !refusesPreflight(answer)) return handler(answer)
+      if (!isPreflight && !answer.failure && request.headers.has('origin')) {
+        await this.#preflights.giveBack([check], addressKey(context.address), false)
+      }
+      return this.#deny(request, denialOf(answer), answer)
+    }
+    if (answer.failure !== undefined) {
+      const [rest] = stepsAfter(answer.failure, [check])
+      if (rest === undefined) return handler(answer)
+      return this.#limit({ request, check: rest, count }, handler, context, isPreflight)
+    }
     if (answer.delayMs && maxWaitMs === undefined) {
       this.#warnings.once(`The rule "${rule}" spaces requests, but none waits: set "maxWaitMs".`)
     }
@@ -213,6 +223,7 @@ class FetchGuard {
       held === undefined
         ? await handler(answer)
         : await this.#runAndRelease({ request, check, answer, count, held }, handler, context)
+    if (isPreflight) return response
     return withHeaders(response, answer.headers, request.headers.has('origin'))
   }
 
@@ -226,14 +237,21 @@ class FetchGuard {
   async #keyOf(request: Request, context: RequestContext): Promise<string | undefined> {
     const { key: keyOf } = this.#options
     const given = keyOf === undefined ? context.address : await keyOf(request)
-    const ofAddress = given === context.address ? addressKey(given) : undefined
+    const ofAddress = given === context.address ? addressKey(context.address) : undefined
     const key = keyOf === undefined ? ofAddress : (ofAddress ?? given)
     if (key === undefined || key === null) return undefined
-    return typeof key === 'string' ? key : JSON.stringify(key)
+    return keyText(key)
   }
 
-  async #checkOf(request: Request, key: string, cost: RateLimitOptions['cost']): Promise<Check> {
+  async #checkOf(
+    request: Request,
+    key: string,
+    cost: RateLimitOptions['cost'],
+    context: RequestContext,
+  ): Promise<Check> {
     const { rule, descriptors, limits, usage } = this.#options
+    if (this.#options.key === undefined || (context.address && hasAddress(key, context.address)))
+      this.#examineProxy(request, context)
     return {
       rule,
       key,
@@ -244,9 +262,16 @@ class FetchGuard {
     }
   }
 
+  #examineProxy(request: Request, { address }: RequestContext): void {
+    if (address) this.#proxies.examine(request, address, (name) => request.headers.get(name))
+  }
+
   #callOptions(request: Request) {
-    const { priority = 'normal' } = this.#options
-    return { priority, traceparent: request.headers.get('traceparent') ?? '' }
+    const { priority = 'normal', onFailure } = this.#options
+    const traceparent = request.headers.get('traceparent') ?? ''
+    return onFailure === undefined
+      ? { priority, traceparent }
+      : { priority, traceparent, onFailure }
   }
 
   #ask(request: Request, check: Check, count: Count): Promise<ReserveAnswer> {
@@ -273,9 +298,10 @@ class FetchGuard {
         onReleased = resolve
       }),
     )
-    const release = (ending: Ending) => this.#release(admitted, ending).then(onReleased)
-    const endingOf = (response: Response): Ending => {
-      return { response, isAnswered: !request.signal.aborted, isCut: false }
+    const release = (ending: EndedResponse) => this.#release(admitted, ending).then(onReleased)
+    const endingOf = (response: Response): EndedResponse => {
+      const { aborted } = request.signal
+      return { response, isAnswered: !aborted, isCut: aborted }
     }
     try {
       const response = await handler(answer)
@@ -298,11 +324,12 @@ class FetchGuard {
   }
 
   /** Returns permits, and tokens that do not count. It reports its errors as warnings. */
-  async #release(admitted: Admitted, ending: Ending): Promise<void> {
-    const used = await tokensOfEnding(admitted, ending).catch((error) =>
-      warnAboutKeptTokens(this.#warnings, error),
-    )
-    await admitted.held.release(used)
+  async #release({ request, check, count, held }: Admitted, ending: EndedResponse): Promise<void> {
+    const { response } = ending
+    const used = await usedTokens({ request, response, count }, response.status, ending, [
+      check,
+    ]).catch((error) => warnAboutKeptTokens(this.#warnings, error))
+    await held.release(used)
   }
 
   async #deny(request: Request, denial: Denial, answer?: ClientAnswer): Promise<Response> {
@@ -335,21 +362,4 @@ function denialOf(answer: ClientAnswer): Denial {
 function withFittingKey(check: Check): Check {
   const key = fittingKey(check.key, sha256)
   return key === check.key ? check : { ...check, key }
-}
-
-/** The writer of a cut body may still work, so only a promise lowers the cost of its request. */
-async function tokensOfEnding(
-  { request, check, count }: Admitted,
-  { response, isAnswered, isCut }: Ending,
-): Promise<UsedTokens | undefined> {
-  if (typeof count !== 'function') {
-    return usedTokens({ request, response, count }, response.status, isAnswered)
-  }
-  const given = count(request, response)
-  const used = await usedTokens(
-    { request, response, count: () => given },
-    response.status,
-    isAnswered,
-  )
-  return isCut && typeof given === 'number' && given <= (check.cost ?? 1) ? undefined : used
 }

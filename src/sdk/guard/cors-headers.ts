@@ -1,5 +1,5 @@
+import type { WarningLog } from '../client/warning-log.ts'
 import { RecentMap } from './recent-map.ts'
-import type { WarningLog } from './warnings.ts'
 
 /** Reads a header field of a request or response. */
 export type HeaderOf = (name: string) => unknown

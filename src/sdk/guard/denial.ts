@@ -3,8 +3,8 @@ import { type Problem, problem } from '../../protocols/server/problem.ts'
 import { retryAfterSeconds } from '../../rules/evaluation/denial-text.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
+import type { WarningLog } from '../client/warning-log.ts'
 import type { LimitAnswer, LimiterResult } from './limiter-result.ts'
-import type { WarningLog } from './warnings.ts'
 
 /** A denied request and its response. */
 export interface Denial {
@@ -14,7 +14,7 @@ export interface Denial {
   readonly headers: Readonly<Record<string, string>>
   /** The body, as RFC 9457 problem details. */
   readonly problem: Problem
-  /** Absent if the key is missing, the cost is above the limit, or there are too many preflights. */
+  /** Absent if the key is missing, or the cost is above the limit. */
   readonly answer?: LimitAnswer
 }
 

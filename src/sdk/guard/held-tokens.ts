@@ -1,4 +1,5 @@
 import type { Step } from '../client/client.ts'
+import type { WarningLog } from '../client/warning-log.ts'
 import {
   type Adjust,
   hasOneLimit,
@@ -7,7 +8,6 @@ import {
   type Settle,
   type UsedTokens,
 } from './limiter-result.ts'
-import type { WarningLog } from './warnings.ts'
 
 /** What returns tokens, and who learns of it. */
 export interface TokenReturn {

@@ -1,5 +1,6 @@
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Client, Step } from '../client/client.ts'
+import { isRuleFailure, ruleNamedIn } from '../client/failure.ts'
 
 /** The answer to the check of a request, from a sidecar or a node in this process. */
 export type LimitAnswer = Omit<NodeAnswer, 'headers'> | FallbackAnswer
@@ -66,15 +67,39 @@ export function policiesOf(result: Pick<LimiterResult, 'answer' | 'headers'>): s
 
 const RETRY_AFTER_FAILURE_MS = 1_000
 
-/** Applies the `onFailure` of one limit to the answer of its client. */
+export function fallbackAnswer(
+  cause: Pick<FallbackAnswer, 'rule' | 'failure'>,
+  onFailure: 'open' | 'closed',
+): FallbackAnswer {
+  return onFailure === 'open'
+    ? { allowed: true, reason: 'fallback_open', retryAfterMs: 0, ...cause }
+    : { allowed: false, reason: 'overloaded', retryAfterMs: RETRY_AFTER_FAILURE_MS, ...cause }
+}
+
+/** Applies the `onFailure` of one limit, which a client of the app may have ignored. */
 export function withOnFailure(
   answer: FallbackAnswer,
   onFailure?: 'open' | 'closed',
 ): FallbackAnswer {
   if (onFailure !== (answer.allowed ? 'closed' : 'open')) return answer
-  // The client has logged the opposite effect. A copy of the failure is reported again.
-  const cause = { rule: answer.rule, failure: { ...answer.failure } }
-  return onFailure === 'open'
-    ? { allowed: true, reason: 'fallback_open', retryAfterMs: 0, ...cause }
-    : { allowed: false, reason: 'overloaded', retryAfterMs: RETRY_AFTER_FAILURE_MS, ...cause }
+  // The client may have logged the opposite effect. A copy of the failure is reported again.
+  return fallbackAnswer({ rule: answer.rule, failure: { ...answer.failure } }, onFailure)
+}
+
+/**
+ * What the nodes can still check after a failure. A visitor may be able to add a step or `limits` to
+ * its request, and their failure must not switch the other limits off.
+ */
+export function stepsAfter(
+  { code, detail }: FallbackAnswer['failure'],
+  steps: readonly Step[],
+): Step[] {
+  if (!isRuleFailure(code)) return []
+  const named = ruleNamedIn(detail)
+  const hasLimits = code === 'limits_not_accepted'
+  const isCause = ({ rule, limits }: Step) =>
+    (named ?? rule) === rule && (!hasLimits || limits !== undefined)
+  if (!steps.some(isCause)) return []
+  if (!hasLimits) return steps.filter((step) => !isCause(step))
+  return steps.map((step) => (isCause(step) ? { ...step, limits: undefined } : step))
 }

@@ -1,20 +1,9 @@
-import { problem } from '../../protocols/server/problem.ts'
 import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
-import { addressKey } from '../client/keys.ts'
 import { WeirRequestError } from '../client/request-error.ts'
-import type { Denial } from './denial.ts'
-import type { LimitAnswer } from './limiter-result.ts'
+import type { WarningLog } from '../client/warning-log.ts'
+import type { Adjust, LimitAnswer } from './limiter-result.ts'
 import { reportRejection } from './reports.ts'
-import type { WarningLog } from './warnings.ts'
-
-const MINUTE_MS = 60_000
-/** A page can send all its preflights before its first request. */
-const ALLOWANCE = 1_000
-/** Each request address has the preflights of this many clients, whatever its keys are. */
-const SHARES = 5
-/** With more addresses, the next minute begins early. A shared count would let a flood refuse them all. */
-const ADDRESSES_MAX = 10_000
 
 /** A browser sends no body with a preflight, so a request that has one counts like any other. */
 export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): boolean {
@@ -22,19 +11,12 @@ export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): 
   return isPreflight(request) && !Number(header('content-length')) && !header('transfer-encoding')
 }
 
-/** For a preflight that lacks its key, or what selects its limits: browsers add no API key to it. */
-export function keylessStep(rule: string, key = 'preflight'): Step {
-  return { rule, key, cost: 0 }
-}
-
 /** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
-export function unlessItFails<Value>(
+export async function unlessItFails<Value>(
   call: () => Value | Promise<Value>,
-): Value | undefined | Promise<Value | undefined> {
+): Promise<Value | undefined> {
   try {
-    const value = call()
-    const isPromise = typeof (value as Promise<Value> | undefined)?.then === 'function'
-    return isPromise ? Promise.resolve(value).catch(() => undefined) : value
+    return await call()
   } catch {
     return undefined
   }
@@ -44,7 +26,7 @@ function isBlock(answer: LimitAnswer): boolean {
   return answer.reason === 'blocked' && !answer.blockedByPlan
 }
 
-/** Only a block or a failure refuses a preflight. It has no credentials, so its plan says nothing. */
+/** Of its real key, only a block or a failure refuses a preflight. */
 export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Answer {
   if (answer.allowed || answer.failure !== undefined) return answer
   if ([answer, ...(answer.steps ?? [])].some(isBlock)) return answer
@@ -54,98 +36,137 @@ export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Ans
   return { ...passed, headers }
 }
 
-/** Each address has 1,000 preflights a minute, and one more for each of its requests that passes. */
-export class Preflights {
-  /** By request address and client. The other counts are by request address. */
-  readonly #used = new Map<string, number>()
-  readonly #totals = new Map<string, number>()
-  readonly #earned = new Map<string, number>()
-  readonly #warnings: WarningLog
-  #minuteEndMs = 0
+/** Whether the count of a preflight refuses it. It has no credentials, so a plan of 0 says nothing. */
+export function refusesPreflight(answer: LimitAnswer | undefined): boolean {
+  if (answer?.failure !== undefined) return !answer.allowed
+  return [answer, ...(answer?.steps ?? [])].some((one) => one?.reason === 'over_limit')
+}
 
-  constructor(warnings: WarningLog) {
+/** A preflight under one rule. */
+export interface PreflightStep {
+  /** Reads the real key or the address, which may be blocked. */
+  readonly probe: Step
+  /** Gives the step that counts the preflight. Absent if the limit of the request that follows is unknown. */
+  readonly count?: () => Step
+}
+
+/** The options of a limit for one rule. */
+interface RuleOptions {
+  readonly rule: string
+  readonly key?: unknown
+  readonly cost?: unknown
+  readonly descriptors?: unknown
+  readonly limits?: unknown
+}
+
+/** Both begin keys of preflights. Browsers send no API key with a preflight, so many have no key. */
+const KEYED = 'preflight:'
+const KEYLESS = 'preflight-keyless:'
+
+/**
+ * A preflight counts like a request, but under a key of its own for its address. Each request that passes
+ * returns that token. So browsers use up nothing, and guesses in the form of preflights have the limit of
+ * the rule.
+ */
+export class Preflights {
+  /** The last preflight that this limit has counted, for each rule and prefix. */
+  readonly #counted = new Map<string, { readonly prefix: string; readonly step: Step }>()
+  readonly #adjust: Adjust
+  readonly #fit: (key: string) => string
+  readonly #warnings: WarningLog
+
+  /** `fit` hashes a key that is too long. */
+  constructor(adjust: Adjust, fit: (key: string) => string, warnings: WarningLog) {
+    this.#adjust = adjust
+    this.#fit = fit
     this.#warnings = warnings
+  }
+
+  /** False if the CORS handler comes first. Then requests have nothing to return. */
+  get haveCounted(): boolean {
+    return this.#counted.size > 0
+  }
+
+  /**
+   * `address` is the key of the client's address. Without it, the key takes its place. `build` calls the
+   * functions for descriptors and limits.
+   */
+  async stepOf(
+    options: RuleOptions,
+    given: string | undefined,
+    address: string | undefined,
+    build: (key: string) => Step | Promise<Step>,
+  ): Promise<PreflightStep> {
+    const { rule, cost, descriptors, limits } = options
+    // The plan of a key follows from credentials, and the free plan must not refuse those who pay.
+    const hasPlans =
+      options.key !== undefined && (descriptors !== undefined || typeof limits === 'function')
+    const key = given ?? (hasPlans ? undefined : address)
+    const probe = key === undefined ? undefined : await unlessItFails(() => build(key))
+    if (probe === undefined)
+      return { probe: { rule, key: given ?? address ?? 'preflight', cost: 0 } }
+    if (hasPlans) return { probe }
+    const prefix = given === undefined ? KEYLESS : KEYED
+    const count = () => {
+      const step = { ...probe, cost: typeof cost === 'function' ? 1 : (cost as Step['cost']) }
+      this.#counted.set(prefix + rule, { prefix, step })
+      return { ...step, key: this.#fit(prefix + (address ?? probe.key)) }
+    }
+    return { probe, count }
+  }
+
+  /**
+   * Call it for a request with `Origin`. It has no steps if it is skipped. A refused one still returns the
+   * token of a preflight without a key, because the browsers of other keys at its address need that.
+   */
+  async giveBack(
+    steps: readonly Step[],
+    address: string | undefined,
+    passes: boolean,
+  ): Promise<void> {
+    const refunds = [...this.#counted.values()].map(({ prefix, step }) => {
+      const key = steps.find(({ rule }) => rule === step.rule)?.key
+      const owner = address ?? key
+      const returns = passes || (prefix === KEYLESS && key !== undefined)
+      return (
+        returns &&
+        owner !== undefined &&
+        this.#adjust('refund', { ...step, key: this.#fit(prefix + owner) })
+      )
+    })
+    await Promise.allSettled(refunds)
   }
 
   /**
    * A preflight lacks the fields from which apps get descriptors and limits. If the limiter rejects
-   * these, it is asked without them. Undefined if it rejects that too, as for an unknown rule.
+   * these, it is asked without them. Undefined if it rejects that too.
    */
-  ask<Result>(
+  async probe<Result>(
     steps: readonly Step[],
     check: (steps: readonly Step[]) => Result | Promise<Result>,
-    isLastTry = false,
-  ): Result | undefined | Promise<Result | undefined> {
-    const onError = (error: unknown) => {
-      if (!(error instanceof WeirRequestError)) throw error
-      if (isLastTry) return void reportRejection(error, this.#warnings)
-      const plain = new Map(
-        steps.map(({ rule, key }) => [`${rule} ${key}`, { rule, key, cost: 0 }]),
-      )
-      return this.ask([...plain.values()], check, true)
-    }
-    try {
-      const result = check(steps)
-      return result instanceof Promise ? result.catch(onError) : result
-    } catch (error) {
-      return onError(error)
-    }
-  }
-
-  /** Call it for each request that passes and is no preflight. */
-  earn(address: string | null | undefined): void {
-    this.#renew()
-    const network = addressKey(address) ?? ''
-    this.#earned.set(network, (this.#earned.get(network) ?? 0) + 1)
-  }
-
-  /** Counts a preflight that the limiter has not refused, or returns its denial. */
-  admit(steps: readonly Step[], address: string | null | undefined): Denial | undefined {
-    const leftMs = this.#renew()
-    const network = addressKey(address) ?? ''
-    // Behind a proxy, only the key may have the address of the client.
-    const named = steps.map(({ key }) => addressKey(key.split('/')[0])).find(Boolean) ?? network
-    const client = `${network} ${named}`
-    const share = ALLOWANCE + (this.#earned.get(network) ?? 0)
-    const used = this.#used.get(client) ?? 0
-    const total = this.#totals.get(network) ?? 0
-    if (used >= share || total >= SHARES * share) return this.#deny(steps[0] as Step, leftMs)
-    this.#used.set(client, used + 1)
-    this.#totals.set(network, total + 1)
-    return undefined
-  }
-
-  /** Begins the next minute if it is due. Returns the milliseconds until the minute ends. */
-  #renew(): number {
-    const nowMs = performance.now()
-    if (
-      nowMs >= this.#minuteEndMs ||
-      Math.max(this.#totals.size, this.#earned.size) > ADDRESSES_MAX
-    ) {
-      this.#used.clear()
-      this.#totals.clear()
-      this.#earned.clear()
-      this.#minuteEndMs = nowMs + MINUTE_MS
-    }
-    // Clients can choose their keys, so many keys must not renew the totals.
-    if (this.#used.size > ADDRESSES_MAX) this.#used.clear()
-    return Math.ceil(this.#minuteEndMs - nowMs)
-  }
-
-  #deny({ rule }: Step, retryAfterMs: number): Denial {
-    this.#warnings.once(
-      `A client of the rule "${rule}" sends too many preflights, and gets 429. If they come from browsers, put the CORS handler first, before the limit.`,
+  ): Promise<Result | undefined> {
+    const plain = steps.map(({ rule, key }) => ({ rule, key, cost: 0 }))
+    return (
+      (await this.unlessRejected(() => check(distinct(steps)))) ??
+      this.unlessRejected(() => check(distinct(plain)), true)
     )
-    const seconds = `${Math.ceil(retryAfterMs / 1_000)}`
-    const body = problem('quota_exceeded', `Too many preflights: retry in ${seconds} s.`, {
-      'violated-policies': [rule],
-      retryAfterMs,
-    })
-    return {
-      allowed: false,
-      status: body.status,
-      headers: { 'retry-after': seconds },
-      problem: body,
+  }
+
+  async unlessRejected<Result>(
+    check: () => Result | Promise<Result>,
+    isMistake = false,
+  ): Promise<Result | undefined> {
+    try {
+      return await check()
+    } catch (error) {
+      if (!(error instanceof WeirRequestError)) throw error
+      if (isMistake) reportRejection(error, this.#warnings)
+      return undefined
     }
   }
+}
+
+/** Two steps of one rule that lack their keys are the same. */
+export function distinct(steps: readonly Step[]): Step[] {
+  return [...new Map(steps.map((step) => [`${step.rule} ${step.key}`, step])).values()]
 }

@@ -1,7 +1,8 @@
 import type { FallbackAnswer } from '../client/answer.ts'
-import { loggedFailures } from '../client/outage-log.ts'
+import { isRuleFailure } from '../client/failure.ts'
+import { loggedFailures, ruleFailureText } from '../client/outage-log.ts'
 import type { WeirRequestError } from '../client/request-error.ts'
-import type { WarningLog } from './warnings.ts'
+import type { WarningLog } from '../client/warning-log.ts'
 
 /** Runs code of the app. `onError` gets its errors, also those of a promise. */
 export function runHandler(handler: () => unknown, onError: (error: unknown) => void): void {
@@ -13,9 +14,15 @@ export function runHandler(handler: () => unknown, onError: (error: unknown) => 
   }
 }
 
-/** For a client of the app. Those of Weir log their failures themselves. */
-export function reportUnlogged({ allowed, failure }: FallbackAnswer, warnings: WarningLog): void {
+/** For a client of the app, or a node in this process. The clients of Weir log their failures themselves. */
+export function reportUnlogged(answer: FallbackAnswer, warnings: WarningLog): void {
+  const { allowed, failure } = answer
   if (loggedFailures.has(failure)) return
+  if (isRuleFailure(failure.code)) {
+    const text = ruleFailureText(answer)
+    warnings.everyMinute(text, text)
+    return
+  }
   const effect = allowed ? 'Requests pass without a limit' : 'Requests are denied'
   const text = `${effect}, because the limiter fails (${failure.code}): ${failure.detail}`
   warnings.everyMinute(text, effect)
@@ -34,7 +41,7 @@ export function reportUnavailable<Request>(
   )
 }
 
-/** For a mistake in the setup, such as an unknown rule or a wrong token. */
+/** For a mistake in the setup, such as a wrong token. */
 export function reportRejection(error: WeirRequestError, warnings: WarningLog): void {
   // The message may contain a cost, which can differ for each request.
   warnings.everyMinute(`A request could not be checked. ${error.message}`, error.code)

@@ -1,6 +1,6 @@
 import type { Step } from '../client/client.ts'
+import type { WarningLog } from '../client/warning-log.ts'
 import type { HeaderOf } from './cors-headers.ts'
-import type { WarningLog } from './warnings.ts'
 
 const REMAINING = 'x-ratelimit-remaining'
 

@@ -58,8 +58,7 @@ export type RateLimit<Request, Response> = (
  * Middleware that allows a request while its key is within the limit. If the app sends the response
  * before the limiter answers, the middleware does nothing.
  *
- * @throws Error for an invalid option. An unknown rule is an error of each request, which goes to the
- * error handler of the app.
+ * @throws Error for an invalid option.
  */
 export function rateLimit<
   Request extends IncomingMessage = ExpressRequest,
@@ -69,7 +68,7 @@ export function rateLimit<
 ): RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse> {
   const warnings = new Warnings()
   const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS)
-  checkSourceAndRules('rateLimit', valid, warnings)
+  checkSourceAndRules('rateLimit', valid)
   const { count = 'all', onDenied, compare: deniedStatus } = valid
   const limits: GuardOptions<Request> = valid
   if ((limits.rule ?? limits.all) === undefined) {
@@ -115,6 +114,9 @@ export function rateLimit<
     return whenKnown(
       callBeforeBody(request, () => guard.prepare(request)),
       ({ needsBody, result }) => {
+        if (needsBody && HAS_FIELDS.test(request.headers['content-type'] ?? '')) {
+          throw new OptionError(UNREAD_BODY)
+        }
         if (needsBody) warnings.once(UNREAD_BODY)
         return guard.check(request, result(), response)
       },
@@ -131,8 +133,11 @@ export function rateLimit<
   return limit as RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse>
 }
 
+/** The handler would find the fields that the limit has missed. Other bodies, such as files, may have none. */
+const HAS_FIELDS = /^application\/(?:json|x-www-form-urlencoded)\b/i
+
 const UNREAD_BODY =
-  'rateLimit reads `request.body` before it is parsed, so it is undefined: add express.json() before rateLimit'
+  'rateLimit reads `request.body` before it is parsed, so it is undefined: add express.json() or express.urlencoded() before rateLimit'
 
 function setHeaders(response: ServerResponse, fields: readonly [string, string][]): void {
   for (const [name, value] of fields) response.setHeader(name, value)

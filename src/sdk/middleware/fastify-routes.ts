@@ -1,7 +1,6 @@
-import type { FastifyContextConfig, FastifyRequest } from 'fastify'
+import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fastify'
 import { originSet } from '../guard/cors-headers.ts'
 import { OptionError } from '../guard/option-values.ts'
-import { Preflights } from '../guard/preflights.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { checkSourceAndRules, FASTIFY_OPTIONS, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
@@ -27,17 +26,29 @@ const PLUGIN = 'weir/fastify'
 export class RouteGuards {
   readonly #options: RateLimitOptions
   readonly #warnings: Warnings
-  /** All routes share them, because a preflight has another route than its request. */
-  readonly preflights: Preflights
   readonly #defaultGuard: RouteGuard | undefined
-  readonly #guardsByRoute = new WeakMap<object, RouteGuard | undefined>()
+  readonly #guardsByRoute = new WeakMap<object, RouteGuard>()
+  #hasRule: boolean
 
   /** @throws OptionError */
   constructor(options: RateLimitOptions, warnings: Warnings) {
     this.#warnings = warnings
-    this.preflights = new Preflights(warnings)
     this.#options = validOptions(PLUGIN, options, FASTIFY_OPTIONS)
     this.#defaultGuard = this.#createGuard(PLUGIN, this.#options)
+    this.#hasRule = this.#defaultGuard !== undefined
+    if (!this.#hasRule && ('rule' in options || 'all' in options)) {
+      throw new OptionError(
+        `${PLUGIN}: "rule" is undefined: name a rule, or remove the option to limit only the routes that name one`,
+      )
+    }
+  }
+
+  /** Call it when all routes are added. @throws OptionError if nothing is limited. */
+  assertRule(): void {
+    if (this.#hasRule) return
+    throw new OptionError(
+      `${PLUGIN}: nothing is limited: set the option "rule", or config.weir.rule of a route that is added after \`await app.register\``,
+    )
   }
 
   /**
@@ -45,9 +56,15 @@ export class RouteGuards {
    *
    * @throws OptionError
    */
-  forRoute({ config, method, url }: RouteSettings): RouteGuard | undefined {
+  forRoute({ config, method, url }: RouteSettings, app: FastifyInstance): RouteGuard | undefined {
     const routeOptions = config?.weir
-    if (routeOptions === undefined) return this.#defaultGuard
+    if (routeOptions === undefined) {
+      const isLeftOver = (config as { rateLimit?: unknown } | undefined)?.rateLimit !== undefined
+      if (!isLeftOver || app.hasDecorator('rateLimit')) return this.#defaultGuard
+      throw new OptionError(
+        `config.rateLimit of ${method} ${url} has no effect without @fastify/rate-limit: replace it by config.weir, such as { rule: "login" } or false`,
+      )
+    }
     if (routeOptions === false) return undefined
     if (!this.#guardsByRoute.has(routeOptions)) {
       const owner = `config.weir of ${method} ${url}`
@@ -60,17 +77,27 @@ export class RouteGuards {
       const merged = { ...(hasOwnRules ? shared : this.#options), ...routeOptions }
       const options = validOptions(owner, merged, FASTIFY_OPTIONS)
       const guard = this.#createGuard(owner, options)
-      if (guard === undefined) this.#warnings.once(`${owner}: not limited without "rule"`)
+      if (guard === undefined) {
+        throw new OptionError(
+          `${owner}: "rule" is undefined: name a rule, or write weir: false for no limit`,
+        )
+      }
+      this.#hasRule = true
       this.#guardsByRoute.set(routeOptions, guard)
     }
     return this.#guardsByRoute.get(routeOptions)
   }
 
   #createGuard(owner: string, options: RateLimitOptions): RouteGuard | undefined {
-    checkSourceAndRules(owner, options, this.#warnings)
+    checkSourceAndRules(owner, options)
     const { rule, all, hook = 'onRequest', count = 'all', onDenied, compare } = options
     if (rule === undefined && all === undefined) return undefined
-    const guard = new RateLimitGuard(options, options, this.#warnings, this.preflights)
+    const guard = new RateLimitGuard(options, options, this.#warnings, isRouteOfRequests)
     return { guard, hook, count, onDenied, compare, origins: originSet(options.origins) }
   }
+}
+
+/** Any other route only answers preflights, and the requests that follow them do not pass its limit. */
+function isRouteOfRequests({ is404, routeOptions }: FastifyRequest): boolean {
+  return !is404 && `${routeOptions.method}` !== 'OPTIONS'
 }

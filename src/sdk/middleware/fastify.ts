@@ -25,7 +25,6 @@ import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { afterCall, ResponseWatch } from './outcome/response-watch.ts'
 import { publicError } from './public-error.ts'
 import { type GuardResult, runDecision } from './rate-limit-guard.ts'
-import { isPreflightRequest } from './request-key.ts'
 import { Warnings } from './warnings.ts'
 
 export { WeirRequestError } from '../client/request-error.ts'
@@ -49,8 +48,7 @@ declare module 'fastify' {
  * registered again in an inner scope, both limits apply there. If the app sends the reply before
  * the limiter answers, the plugin does nothing.
  *
- * Registration fails for an invalid option. An unknown rule is an error of each request, which goes
- * to the error handler of the app.
+ * The start fails for an invalid option, and if nothing is limited.
  */
 export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
   (app, options: RateLimitOptions, done) => {
@@ -73,14 +71,16 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
   const postponed = new WeakMap<FastifyRequest, RouteGuard>()
   const origins = new AllowedOrigins(warnings)
 
-  app.addHook('onRoute', (route) => {
-    if (guards.forRoute(route) !== undefined) route.handler = followed(route.handler)
+  app.addHook('onRoute', function (route) {
+    if (guards.forRoute(route, this) !== undefined) route.handler = followed(route.handler)
   })
+
+  app.addHook('onReady', async () => guards.assertRule())
 
   app.addHook('onRequest', (request, reply, next) => {
     const exchange = { request, reply, next, warnings, origins }
     const decide = () => {
-      const routeGuard = guards.forRoute(request.routeOptions)
+      const routeGuard = guards.forRoute(request.routeOptions, request.server)
       if (routeGuard?.compare !== undefined) {
         const { guard, compare: deniedStatus } = routeGuard
         compareAfterResponse(reply.raw, { request, guard, deniedStatus }, warnings)
@@ -97,7 +97,6 @@ function addHooks(app: FastifyInstance, guards: RouteGuards, warnings: Warnings)
         return
       }
       if (decision !== undefined) postponed.set(request, decision.routeGuard)
-      else if (!isPreflightRequest(request.raw)) guards.preflights.earn(request.ip)
       next()
     }
     runDecision(decide, apply, (error) => fail(exchange, error))

@@ -1,4 +1,4 @@
-import type { DescriptorValues } from '../../base/descriptor-values.ts'
+import type { DescriptorValues, Id } from '../../base/descriptor-values.ts'
 import type { HeaderFamily } from '../../protocols/http/rate-limit-headers.ts'
 import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
 import type { FallbackAnswer } from '../client/answer.ts'
@@ -11,12 +11,12 @@ export interface LimitOptions<Request> {
   /** The name of a rule. */
   readonly rule: string
   /**
-   * Who is limited: a user, an API key or an address. A key that is empty or longer than 256 bytes
-   * is replaced by its hash. `undefined`: the request has no key; see `onMissingKey`. Without this
+   * Who is limited: a user, an API key or an address. An id counts as its text. A key that is empty
+   * or longer than 256 bytes is replaced by its hash. `undefined`: the request has no key; see `onMissingKey`. Without this
    * option, it is the address that the framework gives as `request.ip`. All IPv6 addresses of a /64
    * share a key, also if the function returns `request.ip`.
    */
-  readonly key: (request: Request) => string | undefined | Promise<string | undefined>
+  readonly key: (request: Request) => Id | undefined | Promise<Id | undefined>
   /**
    * Tokens that a request takes. Default, also if the function returns undefined: the cost of the
    * rule.
@@ -57,7 +57,7 @@ export interface LimitOptions<Request> {
    * (`skip`). With `deny`, a CORS preflight is checked under its address.
    */
   readonly onMissingKey?: 'deny' | 'skip'
-  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */
+  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client; `closed` with a node. */
   readonly onFailure?: 'open' | 'closed'
   /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
   readonly origins?: Origins
@@ -113,15 +113,15 @@ export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
  *   `all` it can return the tokens by the name of the rule; the other rules keep their tokens, but
  *   their permits return. A plain number other than 0 fits only rules with the same cost.
  *
- * Until then, the request holds its tokens. If its client leaves before the response begins, only a
- * number from the function changes them. If a handler writes again after it was taken to have ended,
- * the function is called again, and the additional tokens are taken.
+ * Until then, the request holds its tokens. If its client leaves before the response ends, a number
+ * can only raise them, unless it comes in a promise. If a handler writes again after it was taken to
+ * have ended, the function is called again, and the additional tokens are taken.
  */
 export type Count<Request, Response> =
   | 'all'
   | 'failed'
   | 'successful'
-  | ((request: Request, response: Response) => boolean | UsedTokens)
+  | ((request: Request, response: Response) => Awaitable<boolean | UsedTokens>)
 
 /** Calls `next` with a value, at once if it is not a promise. */
 export function whenKnown<Value, Result>(

@@ -18,12 +18,14 @@ import type {
 import type { RunningNode } from '../../runtime/node-api.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client, Step, StepsCheck } from '../client/client.ts'
+import { isRuleFailure } from '../client/failure.ts'
 import type { Priority } from '../client/priority.ts'
-import { isJoint } from '../client/request-body.ts'
+import { firstStepOf, isJoint } from '../client/request-body.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import {
   type Adjust,
   adjustWith,
+  fallbackAnswer,
   type LimiterResult,
   RESERVATION_MS_MAX,
   settleWith,
@@ -33,6 +35,7 @@ import {
 /** The part of a node that limits requests. */
 interface LimiterNode extends Pick<RunningNode, 'check' | 'reserve' | 'settle' | 'adjust'> {
   report?(report: LoadReport): unknown
+  noteUntrustedProxy?(): void
 }
 
 /** A test double needs only the methods that its limits use. Without `slot`, waiting requests have no order. */
@@ -66,15 +69,16 @@ export interface AdapterOptions {
    */
   readonly headers?: HeaderFamily | undefined
   readonly priority?: Priority | undefined
+  readonly onFailure?: 'open' | 'closed' | undefined
 }
 
 export function createLimiterAdapter(
   source: Source,
-  { headers: family, priority }: AdapterOptions,
+  { headers: family, priority, onFailure }: AdapterOptions,
 ): LimiterAdapter {
   return source.client === undefined
-    ? createNodeAdapter(source.node, family ?? 'draft-11', priority)
-    : createClientAdapter(source.client, family, priority)
+    ? createNodeAdapter(source.node, family ?? 'draft-11', priority, onFailure ?? 'closed')
+    : createClientAdapter(source.client, family, priority, onFailure)
 }
 
 /** A node from `createNode` has its rules, although its public type does not show them. */
@@ -86,8 +90,12 @@ function createClientAdapter(
   client: LimiterClient,
   family: HeaderFamily | undefined,
   priority: Priority | undefined,
+  onFailure: 'open' | 'closed' | undefined,
 ): LimiterAdapter {
-  const ofLimit = priority === undefined ? undefined : { priority }
+  const ofLimit = (priority ?? onFailure) && {
+    ...(priority && { priority }),
+    ...(onFailure && { onFailure }),
+  }
   const optionsOf = (traceparent: string | undefined) => {
     return traceparent === undefined ? ofLimit : { ...ofLimit, traceparent }
   }
@@ -119,12 +127,19 @@ function createNodeAdapter(
   node: LimiterNode,
   family: HeaderFamily,
   priority: Priority | undefined,
+  onFailure: 'open' | 'closed',
 ): LimiterAdapter {
   const headers = new RateLimitHeaders(node as LimiterNode & RuleBookSource, family)
-  const toLimiterResult = (result: RuleAnswer | Rejection): LimiterResult => {
+  const toLimiterResult = (
+    result: RuleAnswer | Rejection,
+    check: Check | StepsCheck,
+  ): LimiterResult => {
     if (result.type === 'rejected') {
-      const status = result.code === 'rule_not_loaded' ? 503 : 400
-      throw new WeirRequestError(result.code, result.detail, status)
+      const { code, detail } = result
+      if (!isRuleFailure(code)) throw new WeirRequestError(code, detail, 400)
+      const { rule } = firstStepOf(check)
+      const answer = fallbackAnswer({ rule, failure: { code, detail } }, onFailure)
+      return { answer, headers: {}, policy: rule }
     }
     return {
       // Apps find the steps in the same field as with a client.
@@ -136,17 +151,19 @@ function createNodeAdapter(
   return {
     check(check, context) {
       const result = node.check(toNodeCheck(check, priority, context))
-      return result instanceof Promise ? result.then(toLimiterResult) : toLimiterResult(result)
+      return result instanceof Promise
+        ? result.then((known) => toLimiterResult(known, check))
+        : toLimiterResult(result, check)
     },
     async reserve(check, context) {
       const result = await node.reserve(toNodeCheck(check, priority, context), RESERVATION_MS_MAX)
-      if (result.type === 'rejected') return toLimiterResult(result)
+      if (result.type === 'rejected') return toLimiterResult(result, check)
       const { answer, id } = result
       const settle = async (used: UsedTokens) => {
         const settled = await node.settle(id ?? '', used)
         if ('detail' in settled) throw new Error(settled.detail)
       }
-      return { ...toLimiterResult(answer), settle: id === undefined ? undefined : settle }
+      return { ...toLimiterResult(answer, check), settle: id === undefined ? undefined : settle }
     },
     async adjust(action, step) {
       const result = await node.adjust(action === 'refund' ? action : 'penalise', toNodeStep(step))

@@ -11,7 +11,6 @@ import {
   wholeNumber,
 } from '../guard/option-values.ts'
 import { hasRuleBook } from './limiter-adapter.ts'
-import type { Warnings } from './warnings.ts'
 
 const WAITING_MAX = 1_000_000
 
@@ -80,19 +79,14 @@ interface SourceAndRules {
   readonly rule?: string | undefined
   readonly all?: readonly { readonly rule: string }[] | undefined
   readonly compare?: number | undefined
+  readonly onFailure?: unknown
 }
 
 /**
- * Warns if the node in this process does not have a rule. This is no error, because a reload of the
- * rules may add it.
- *
- * @throws OptionError if neither a client nor a node is given, or `all` is not valid.
+ * @throws OptionError if neither a client nor a node is given, or `all` is not valid. Also if the node
+ * in this process lacks a rule, unless `onFailure` says what happens until a reload adds it.
  */
-export function checkSourceAndRules(
-  owner: string,
-  options: SourceAndRules,
-  warnings: Warnings,
-): void {
+export function checkSourceAndRules(owner: string, options: SourceAndRules): void {
   const { client, node, all = [options] } = options
   if (client === undefined && node === undefined) {
     throw new OptionError(
@@ -100,12 +94,13 @@ export function checkSourceAndRules(
     )
   }
   checkSteps(owner, options)
-  if (client !== undefined || !hasRuleBook(node)) return
+  if (client !== undefined || !hasRuleBook(node) || options.onFailure !== undefined) return
   const names = node.book.definitions.map(({ name }) => name)
   for (const { rule } of all) {
     if (rule === undefined || names.includes(rule)) continue
-    const text = `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}`
-    warnings.once(`${text}. Until it has one, these requests are answered with an error.`)
+    throw new OptionError(
+      `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}. If a reload adds it, set "onFailure" for the time until then`,
+    )
   }
 }
 

@@ -1,6 +1,8 @@
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
+import type { Client } from '../client/client.ts'
+import { PROXY_HEADERS, UntrustedProxies } from '../guard/untrusted-proxy.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface AddressedRequest {
@@ -16,32 +18,30 @@ const INVENTED_CLIENT = '198.51.100.1'
 /** More than the number of proxies that an app of Express may trust. */
 const HOPS = 20
 
-/** A request with one of these headers comes from a proxy. */
-const PROXY_HEADERS = ['x-forwarded-for', 'forwarded', 'x-real-ip', 'x-forwarded-proto', 'via']
-
 const SETTING =
   'set "trust proxy" in Express, or "trustProxy" in Fastify, to the networks of your proxies'
 
 /** Checks whether the app trusts the right proxies. Otherwise `request.ip` is useless for limits. */
 export class ProxyTrust {
   readonly #warnings: Warnings
+  readonly #proxies: UntrustedProxies
   #trustsEveryAddress: boolean | undefined
 
-  constructor(warnings: Warnings) {
+  constructor(limiter: Pick<Client, 'noteUntrustedProxy'>, warnings: Warnings) {
+    this.#proxies = new UntrustedProxies(limiter, warnings, SETTING)
     this.#warnings = warnings
   }
 
   /**
    * Returns false if `request.ip` may be the address of a proxy, or invented by the client. Then it
-   * also warns, once.
+   * also reports that.
    */
   isClientAddress(request: AddressedRequest): boolean {
     const { headers } = request
     if (!PROXY_HEADERS.some((name) => headers?.[name] !== undefined)) return true
     const proxy = untrustedProxy(request)
     if (proxy !== undefined) {
-      const text = `A request from ${proxy} has the header of a proxy, but the app gets no other address from it. If it is your proxy, all its clients share one limit: let it send X-Forwarded-For, and ${SETTING}.`
-      this.#warnings.once(text, 'untrusted proxy')
+      this.#proxies.examine(request, proxy, (name) => headers?.[name])
       return false
     }
     this.#trustsEveryAddress ??= trustsEveryAddress(request)

@@ -16,13 +16,21 @@ import { HeldTokens, type TokenReturn, warnAboutKeptTokens } from '../guard/held
 import {
   type LimitAnswer,
   type LimiterResult,
+  stepsAfter,
   type UsedTokens,
   withOnFailure,
 } from '../guard/limiter-result.ts'
-import { Preflights, preflightAnswer, unlessItFails } from '../guard/preflights.ts'
+import {
+  distinct,
+  type PreflightStep,
+  Preflights,
+  preflightAnswer,
+  refusesPreflight,
+  unlessItFails,
+} from '../guard/preflights.ts'
 import { reportUnavailable } from '../guard/reports.ts'
 import { GivenLimits } from '../guard/several-limits.ts'
-import { type CountedRequest, usedTokens } from '../guard/used-tokens.ts'
+import { type CountedRequest, type Ending, usedTokens } from '../guard/used-tokens.ts'
 import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
@@ -34,7 +42,7 @@ import { LimiterState } from './outcome/limiter-state.ts'
 import { LoadReporter } from './outcome/load-reporter.ts'
 import { hasClientLeft, type RawResponse, ResponseWatch } from './outcome/response-watch.ts'
 import { type AddressedRequest, ProxyTrust } from './proxy-trust.ts'
-import { isPreflightRequest } from './request-key.ts'
+import { clientNetworkKey, fitKey, isPreflightRequest } from './request-key.ts'
 import { RequestSteps } from './request-steps.ts'
 import { Warnings } from './warnings.ts'
 
@@ -57,7 +65,7 @@ interface AbandonedRequest {
 export type GuardResult = AllowedRequest | Denial | AbandonedRequest
 
 /** The check of a request, or its result if it needs none. */
-type Prepared = Check | StepsCheck | GuardResult
+type Prepared = Check | StepsCheck | { readonly preflight: readonly PreflightStep[] } | GuardResult
 
 const WAITING_DEFAULT = 1_000
 const NOT_LIMITED: AllowedRequest = { allowed: true, headers: {} }
@@ -72,6 +80,7 @@ export class RateLimitGuard<Request extends object> {
   readonly #limiterState: LimiterState
   readonly #tokenReturn: TokenReturn
   readonly #preflights: Preflights
+  readonly #countsPreflight: (request: Request) => boolean
   readonly #givenLimits: GivenLimits
   readonly #allowList: AllowList
   readonly #warnings: Warnings
@@ -86,7 +95,7 @@ export class RateLimitGuard<Request extends object> {
     source: Source,
     options: GuardOptions<Request> & { readonly count?: unknown },
     warnings = new Warnings(),
-    preflights = new Preflights(warnings),
+    countsPreflight: (request: Request) => boolean = () => true,
   ) {
     this.#options = options
     const state = LimiterState.of(source)
@@ -99,11 +108,12 @@ export class RateLimitGuard<Request extends object> {
     }
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
-    this.#proxyTrust = new ProxyTrust(warnings)
+    const limiter = source.client ?? source.node
+    this.#proxyTrust = new ProxyTrust(limiter, warnings)
     this.#steps = new RequestSteps(options, this.#proxyTrust)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
-    const limiter = source.client ?? source.node
-    this.#preflights = preflights
+    this.#preflights = new Preflights(this.#limiter.adjust, fitKey, warnings)
+    this.#countsPreflight = countsPreflight
     this.#givenLimits = GivenLimits.of(limiter)
     this.#loadReporters = new Map(
       this.#steps.rules.map((rule) => [
@@ -127,15 +137,20 @@ export class RateLimitGuard<Request extends object> {
     if (this.#allowList.includes(request) && this.#proxyTrust.isClientAddress(request)) {
       return NOT_LIMITED
     }
-    const skips =
-      skip && isPreflightRequest(request) ? unlessItFails(() => skip(request)) : skip?.(request)
-    return whenKnown(skips, (isSkipped) => {
+    if (isPreflightRequest(request)) return this.#preparePreflight(request)
+    return whenKnown(skip?.(request), (isSkipped) => {
       if (isSkipped === true) return NOT_LIMITED
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
         if ('missingFor' in steps) return missingKeyDenial(steps.missingFor, steps.isAddress)
         return steps.length === 0 ? NOT_LIMITED : this.#checkOf(steps)
       })
     })
+  }
+
+  async #preparePreflight(request: Request): Promise<Prepared> {
+    if ((await unlessItFails(() => this.#options.skip?.(request))) === true) return NOT_LIMITED
+    const preflight = await this.#steps.ofPreflight(request, this.#preflights)
+    return preflight.length === 0 ? NOT_LIMITED : { preflight }
   }
 
   #checkOf(steps: readonly Step[]): Check | StepsCheck {
@@ -146,16 +161,54 @@ export class RateLimitGuard<Request extends object> {
 
   /** Asks the limiter, if `prepare` returned a check. A wait ends when `response` is closed. */
   check(request: Request, prepared: Prepared, response?: RawResponse): Awaitable<GuardResult> {
-    if ('allowed' in prepared) return prepared
-    if (!isPreflightRequest(request)) return this.#check(request, prepared, response)
-    const steps = stepsOf(prepared)
-    const context = { traceparent: traceparentOf(request) }
-    const check = (asked: readonly Step[]) => this.#limiter.check(this.#checkOf(asked), context)
-    return whenKnown(this.#preflights.ask(steps, check), (given): GuardResult => {
-      const result = given && this.#receive(request, forPreflight(given))
-      if (result?.answer.allowed === false) return limitDenial(result)
-      return this.#preflights.admit(steps, addressOf(request)) ?? NOT_LIMITED
+    if ('preflight' in prepared) return this.#checkPreflight(request, prepared.preflight, response)
+    const result = 'allowed' in prepared ? prepared : this.#check(request, prepared, response)
+    if (!this.#preflights.haveCounted || !mayFollowPreflight(request)) return result
+    return whenKnown(result, async (known) => {
+      if ('isAbandoned' in known || known.answer?.failure !== undefined) return known
+      const steps = 'allowed' in prepared ? [] : stepsOf(prepared)
+      await this.#preflights.giveBack(steps, clientNetworkKey(request), known.allowed)
+      return known
     })
+  }
+
+  async #checkPreflight(
+    request: Request,
+    steps: readonly PreflightStep[],
+    response?: RawResponse,
+  ): Promise<GuardResult> {
+    const context = { traceparent: traceparentOf(request) }
+    const given = await this.#preflights.probe(
+      steps.map(({ probe }) => probe),
+      (probes) => this.#limiter.check(this.#checkOf(probes), context),
+    )
+    if (given === undefined) return NOT_LIMITED
+    const probed = this.#receive(request, { ...given, answer: preflightAnswer(given.answer) })
+    const { allowed, failure } = probed.answer
+    if (!allowed) return limitDenial(probed)
+    if (!this.#countsPreflight(request)) return NOT_LIMITED
+    const counted = distinct(steps.flatMap(({ count }) => count?.() ?? []))
+    if (counted.length > 0) this.#proxyTrust.isClientAddress(request)
+    const rest = failure === undefined ? counted : stepsAfter(failure, counted)
+    const result = await this.#countPreflight(request, rest, response)
+    if (result.allowed) answersByRequest.set(request, probed.answer)
+    return result
+  }
+
+  async #countPreflight(
+    request: Request,
+    steps: readonly Step[],
+    response?: RawResponse,
+  ): Promise<GuardResult> {
+    if (steps.length === 0) return NOT_LIMITED
+    const check = () => this.#check(request, this.#checkOf(steps), response)
+    const result = (await this.#preflights.unlessRejected(check)) ?? NOT_LIMITED
+    if (result.allowed) return { ...result, headers: {} }
+    if ('isAbandoned' in result || refusesPreflight(result.answer)) return result
+    // One verdict has taken nothing, but the steps without a plan of 0 must count.
+    const answers = result.answer?.failure === undefined ? result.answer?.steps : undefined
+    const rest = steps.filter((_, at) => answers?.[at]?.allowed)
+    return rest.length < steps.length ? this.#countPreflight(request, rest, response) : NOT_LIMITED
   }
 
   #check(
@@ -166,9 +219,9 @@ export class RateLimitGuard<Request extends object> {
     const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
     const traceparent = traceparentOf(request)
     const ask = (): Awaitable<LimiterResult | undefined> => {
-      if (maxWaitMs === undefined) return this.#ask(prepared, { traceparent })
+      if (maxWaitMs === undefined) return this.#ask(request, prepared, { traceparent })
       const check = { ...prepared, maxWaitMs: this.#waiting < maxWaiting ? maxWaitMs : 0 }
-      return this.#wait(check, response, traceparent)
+      return this.#wait(request, check, response)
     }
     const { settlements } = this.#limiterState
     const settled = isJoint(prepared)
@@ -176,7 +229,7 @@ export class RateLimitGuard<Request extends object> {
       : settlements.ofKey(prepared)
     const steps = stepsOf(prepared)
     const toResult = (result: LimiterResult | undefined) =>
-      result === undefined ? ABANDONED : this.#toGuardResult(request, steps, result)
+      result === undefined ? ABANDONED : this.#toGuardResult(request, steps, result, response)
     try {
       const result = whenKnown(settled, ask)
       if (!(result instanceof Promise)) return toResult(result)
@@ -196,7 +249,6 @@ export class RateLimitGuard<Request extends object> {
     counted: CountedRequest<Request, Response>,
     next: () => void,
   ): void {
-    if (!isPreflightRequest(counted.request)) this.#preflights.earn(addressOf(counted.request))
     this.#follow(result, raw, counted)
     next()
   }
@@ -208,15 +260,20 @@ export class RateLimitGuard<Request extends object> {
   ): void {
     const { response } = counted
     if (answer === undefined || answer.failure !== undefined) return
-    if (answer.steps !== undefined || answer.adapt !== undefined) {
+    const isPreflight = isPreflightRequest(counted.request)
+    if (!isPreflight && (answer.steps !== undefined || answer.adapt !== undefined)) {
       for (const [rule, reporter] of this.#loadReporters) {
         const isAdaptive = answer.steps?.some((step) => step.rule === rule && step.adapt) ?? true
         if (isAdaptive) reporter.measure(raw)
       }
     }
     if (held === undefined) return
-    const onEnded = async (isAnswered: boolean) => {
-      const used = await usedTokens(counted, response.statusCode, isAnswered).catch((error) =>
+    if (isPreflight) {
+      ResponseWatch.listen(raw, { onEnded: () => held.release() })
+      return
+    }
+    const onEnded = async (ending: Ending) => {
+      const used = await usedTokens(counted, response.statusCode, ending, steps).catch((error) =>
         warnAboutKeptTokens(this.#warnings, error),
       )
       await held.release(typeof used === 'object' ? this.#withoutSkipped(used, steps) : used)
@@ -234,19 +291,24 @@ export class RateLimitGuard<Request extends object> {
     return HeldTokens.of(steps, result, this.#tokenReturn)
   }
 
-  #ask(check: Check | StepsCheck, context: RequestContext): Awaitable<LimiterResult> {
+  #ask(
+    request: Request,
+    check: Check | StepsCheck,
+    context: RequestContext,
+  ): Awaitable<LimiterResult> {
     const { count = 'all' } = this.#options
-    return count === 'all'
+    return count === 'all' || isPreflightRequest(request)
       ? this.#limiter.check(check, context)
       : this.#limiter.reserve(check, context)
   }
 
   /** Undefined if the response is closed first. */
   async #wait(
+    request: Request,
     check: (Check | StepsCheck) & { readonly maxWaitMs: number },
     response: RawResponse | undefined,
-    traceparent: string | undefined,
   ): Promise<LimiterResult | undefined> {
+    const traceparent = traceparentOf(request)
     const hasLeft = () => response !== undefined && hasClientLeft(response)
     if (hasLeft()) return undefined
     const abandon = (result: LimiterResult) => this.#hold(stepsOf(check), result)?.release(0)
@@ -259,7 +321,7 @@ export class RateLimitGuard<Request extends object> {
     try {
       const result = await waitForSlot({
         maxWaitMs: check.maxWaitMs,
-        ask: (maxWaitMs) => this.#ask({ ...check, maxWaitMs }, { traceparent, signal }),
+        ask: (maxWaitMs) => this.#ask(request, { ...check, maxWaitMs }, { traceparent, signal }),
         answerOf: ({ answer }) => answer,
         signal,
         abandon,
@@ -278,7 +340,7 @@ export class RateLimitGuard<Request extends object> {
 
   /** Says what another limiter decided, if `prepare` returned a check. */
   async compare(prepared: Prepared, other: OtherDecision): Promise<void> {
-    if ('allowed' in prepared) return
+    if ('allowed' in prepared || 'preflight' in prepared) return
     const result = await this.#limiter.check({ ...prepared, compare: other }, {})
     void this.#hold(stepsOf(prepared), result)?.release()
     const { answer } = result
@@ -298,13 +360,20 @@ export class RateLimitGuard<Request extends object> {
     return { ...result, answer }
   }
 
-  #toGuardResult(request: Request, steps: readonly Step[], given: LimiterResult): GuardResult {
+  #toGuardResult(
+    request: Request,
+    steps: readonly Step[],
+    given: LimiterResult,
+    response?: RawResponse,
+  ): Awaitable<GuardResult> {
     const result = this.#receive(request, given)
     const { answer, headers } = result
     for (const step of steps) {
       if (step.limits !== undefined) this.#givenLimits.note(this, step, this.#warnings)
     }
     if (!answer.allowed) return limitDenial(result)
+    const rest = answer.failure && stepsAfter(answer.failure, steps)
+    if (rest?.length) return this.#check(request, this.#checkOf(rest), response)
     if (answer.failure === undefined && answer.delayMs && this.#options.maxWaitMs === undefined) {
       const rule = answer.steps?.find((step) => step.delayMs)?.rule ?? answer.rule
       this.#warnings.once(
@@ -344,8 +413,8 @@ function addressOf({ ip, socket }: AddressedRequest): string | undefined {
   return ip ?? socket?.remoteAddress
 }
 
-function forPreflight(result: LimiterResult): LimiterResult {
-  return { ...result, answer: preflightAnswer(result.answer) }
+function mayFollowPreflight(request: { readonly headers?: IncomingHttpHeaders }): boolean {
+  return request.headers?.origin !== undefined && !isPreflightRequest(request)
 }
 
 function stepsOf(check: Check | StepsCheck): readonly Step[] {

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
-import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { CLIENT_PREFIX, canonicalAddress } from '../../rules/matching/ip-address.ts'
+import { fittingKey, keyText } from '../client/keys.ts'
 import { isBrowserPreflight } from '../guard/preflights.ts'
 import type { AddressedRequest } from './proxy-trust.ts'
 
@@ -16,18 +16,26 @@ export function clientNetworkKey({ ip, socket }: AddressedRequest): string | und
 }
 
 /**
- * Keys often come from clients, so long and empty keys must also be counted, and so must values
- * that are no text, such as the list from `?user=a&user=b`. The address of the request becomes the
- * default key, so that a client has one limit in all apps. Other addresses get one form: an app that
- * listens on IPv6 sees IPv4 clients as `::ffff:192.0.2.1`.
+ * The address of the request becomes the default key, so that a client has one limit in all apps. Other
+ * addresses get one form: an app that listens on IPv6 sees IPv4 clients as `::ffff:192.0.2.1`.
+ *
+ * @throws WeirRequestError if the value is no id.
  */
 export function normalizeKey(value: unknown, request: AddressedRequest): string {
-  const key = typeof value === 'string' ? value : JSON.stringify(value)
+  const key = keyText(value)
   const network = isOwnAddress(key, request) ? canonicalAddress(key, CLIENT_PREFIX) : undefined
   if (network !== undefined) return network
   if (isIP(key) === 6) return canonicalAddress(key) ?? key
-  if (key !== '' && Buffer.byteLength(key) <= KEY_BYTES_MAX) return key
-  return `sha256:${createHash('sha256').update(key).digest('hex')}`
+  return fitKey(key)
+}
+
+/** Keys often come from clients, so long and empty ones must also be counted. */
+export function fitKey(key: string): string {
+  return fittingKey(key, sha256)
+}
+
+function sha256(text: string): string {
+  return createHash('sha256').update(text).digest('hex')
 }
 
 function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): boolean {

@@ -1,9 +1,10 @@
-import { descriptorTexts } from '../../base/descriptor-values.ts'
 import type { Step } from '../client/client.ts'
-import { keylessStep, unlessItFails } from '../guard/preflights.ts'
+import { descriptorTexts } from '../client/keys.ts'
+import { type PreflightStep, type Preflights, unlessItFails } from '../guard/preflights.ts'
+import { hasAddress } from '../guard/untrusted-proxy.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
 import type { AddressedRequest, ProxyTrust } from './proxy-trust.ts'
-import { clientNetworkKey, isPreflightRequest, normalizeKey } from './request-key.ts'
+import { clientNetworkKey, normalizeKey } from './request-key.ts'
 
 /** The options that say which rules apply. With `all`, the others are the defaults of its steps. */
 type RuleOptions<Request> = Omit<StepOptions<Request>, 'rule'> & {
@@ -49,29 +50,34 @@ export class RequestSteps<Request extends object> {
     return this.#addFrom(0, request, [])
   }
 
+  /** Browsers add no API key to a preflight, so it needs none. */
+  async ofPreflight(request: Request, preflights: Preflights): Promise<PreflightStep[]> {
+    const steps: PreflightStep[] = []
+    const address = clientNetworkKey(request)
+    for (const options of this.#steps) {
+      const { key: keyOf = clientNetworkKey } = options
+      const given = (await unlessItFails(() => keyOf(request))) ?? undefined
+      if (given === undefined && this.#skipsMissingKey) continue
+      const key = given === '' ? undefined : await unlessItFails(() => normalizeKey(given, request))
+      const build = (one: string) => this.#toStep({ ...options, cost: 0 }, request, one)
+      steps.push(await preflights.stepOf(options, key, address, build))
+    }
+    return steps
+  }
+
   #addFrom(index: number, request: Request, steps: Step[]): Awaitable<Step[] | MissingKey> {
     const options = this.#steps[index]
     if (options === undefined) return steps
     const { rule, key: keyOf = clientNetworkKey } = options
-    const isPreflight = isPreflightRequest(request)
-    const given = isPreflight ? unlessItFails(() => keyOf(request)) : keyOf(request)
-    return whenKnown(given, (key: string | undefined | null) => {
-      if ((key ?? '') === '' && isPreflight) {
-        const isSkipped = key !== '' && this.#skipsMissingKey
-        if (!isSkipped) steps.push(keylessStep(rule, clientNetworkKey(request)))
-        return this.#addFrom(index + 1, request, steps)
-      }
+    return whenKnown(keyOf(request), (key) => {
       if (key === undefined || key === null) {
         const isAddress = keyOf === clientNetworkKey
         this.#proxyTrust.warnWithoutAddress(request, rule, isAddress)
         if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)
         return { missingFor: rule, isAddress }
       }
-      const built = isPreflight
-        ? unlessItFails(() => this.#toStep({ ...options, cost: 0 }, request, key))
-        : this.#toStep(options, request, key)
-      return whenKnown(built, (complete) => {
-        steps.push(complete ?? keylessStep(rule, normalizeKey(key, request)))
+      return whenKnown(this.#toStep(options, request, normalizeKey(key, request)), (step) => {
+        steps.push(step)
         return this.#addFrom(index + 1, request, steps)
       })
     })
@@ -79,13 +85,14 @@ export class RequestSteps<Request extends object> {
 
   #toStep(options: StepOptions<Request>, request: Request, key: string): Awaitable<Step> {
     const { rule, cost, descriptors, limits } = options
-    const isAddress = options.key === undefined || key === (request as AddressedRequest).ip
-    if (isAddress) this.#proxyTrust.isClientAddress(request)
+    const ip = options.key && (request as AddressedRequest).ip
+    if (options.key === undefined || (ip && hasAddress(key, ip)))
+      this.#proxyTrust.isClientAddress(request)
     return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>
       whenKnown(descriptors?.(request), (values) =>
         whenKnown(typeof limits === 'function' ? limits(request) : limits, (keyLimits) => ({
           rule,
-          key: normalizeKey(key, request),
+          key,
           cost: tokens,
           descriptors: descriptorTexts(values),
           limits: keyLimits ?? undefined,

@@ -1,4 +1,4 @@
-import { WarningLog } from '../guard/warnings.ts'
+import { WarningLog } from '../client/warning-log.ts'
 
 /** Warnings of the process: on stderr, and to `process.on('warning')`. */
 export class Warnings extends WarningLog {

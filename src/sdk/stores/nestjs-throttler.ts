@@ -2,9 +2,11 @@ import type { Decided } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
 import type { WithDefaultUrl } from '../client/client-options.ts'
 import type { ClientOptions } from '../client/create-client.ts'
+import { keyText } from '../client/keys.ts'
 import {
   type CounterNames,
   firstHitWindow,
+  RATE_WINDOW_MS_MAX,
   type SharedClient,
   StoreClient,
   windowMsOf,
@@ -59,7 +61,10 @@ export class WeirThrottlerStorage {
     throttler: string,
   ): Promise<ThrottlerRecord> {
     const { rule } = this.#client
-    const keyOf = (kind: string) => `${this.#prefix}${kind}:${throttler}:${key}`
+    // All throttlers without a name are called `default`.
+    const isRate = Math.max(ttlMs, blockMs) <= RATE_WINDOW_MS_MAX
+    const name = isRate ? `${throttler}/${ttlMs}` : throttler
+    const keyOf = (kind: string) => `${this.#prefix}${kind}:${name}:${keyText(key)}`
     const hits = { rule, key: keyOf('hits'), cost: 1, limits: hitLimits(limit, ttlMs) }
     const block =
       blockMs > 0

@@ -1,10 +1,17 @@
 import { RateLimiterRedis, RateLimiterRes } from 'rate-limiter-flexible'
-import { FieldWarnings } from '../../base/options/field-warnings.ts'
+import type { Id } from '../../base/descriptor-values.ts'
+import { nearestWord } from '../../base/documents/suggestion.ts'
 import { defaultUrls, type WithDefaultUrl } from '../client/client-options.ts'
 import { CLIENT_OPTIONS, type ClientOptions } from '../client/create-client.ts'
-import { Warnings } from '../middleware/warnings.ts'
+import { keyText } from '../client/keys.ts'
 import { COUNT_MAX, type Count, ExpiringCounts } from './expiring-counts.ts'
-import { type CounterNames, type SharedClient, StoreClient } from './store-client.ts'
+import {
+  type CounterNames,
+  placeInCode,
+  type SharedClient,
+  StoreClient,
+  warnings,
+} from './store-client.ts'
 
 type RedisOptions = ConstructorParameters<typeof RateLimiterRedis>[0]
 type OwnClient = Omit<ClientOptions, 'onFailure'> & Partial<Pick<ClientOptions, 'onFailure'>>
@@ -46,8 +53,7 @@ const WEIR_OPTIONS = ['client', 'rule', ...Object.keys(CLIENT_OPTIONS)]
 /** These are errors, because ignoring them would change what is counted. Any other option is ignored. */
 const REFUSED_OPTIONS = ['prefix', 'customIncrTtlLuaScript']
 
-const misspeltOptions = new FieldWarnings('RateLimiterWeir', [...LIBRARY_OPTIONS, ...WEIR_OPTIONS])
-const warnings = new Warnings()
+const KNOWN_OPTIONS = [...LIBRARY_OPTIONS, ...WEIR_OPTIONS]
 
 /**
  * Replaces `RateLimiterRedis` of rate-limiter-flexible: `new RateLimiterWeir({ points, duration })`.
@@ -64,14 +70,27 @@ export class RateLimiterWeir extends RateLimiterRedis {
     if (this.points > POINTS_MAX) {
       throw new Error(`RateLimiterWeir: "points" is above ${POINTS_MAX}: count in a larger unit`)
     }
+    assertSpelling(options)
     this.#client = new StoreClient('RateLimiterWeir', clientOptionsOf(options))
-    misspeltOptions.examine(options)
+    const { keyPrefix, points, duration, blockDuration } = this
+    const unnamed = options.keyPrefix === undefined ? `${points} ${placeInCode()}` : ''
+    if (!this.#client.claim(keyPrefix, `${duration} ${blockDuration} ${unnamed}`)) {
+      void this.close()
+      throw new Error(
+        `RateLimiterWeir: two limiters would share the keys "${keyPrefix}": give each its own "keyPrefix". To share the counts, give both the same "keyPrefix", "duration" and "blockDuration"`,
+      )
+    }
     this.#counts = new ExpiringCounts(this.#client, this)
   }
 
   /** Closes the connections, unless the application or another store uses them. */
   close(): Promise<void> {
     return this.#client.close()
+  }
+
+  /** @throws WeirRequestError if the key is no id. */
+  override getKey(key: Id): string {
+    return super.getKey(keyText(key))
   }
 
   protected async _upsert(
@@ -120,6 +139,16 @@ export class RateLimiterWeir extends RateLimiterRedis {
 
 /** A blocked key has one point more, and one token that is no point. */
 const POINTS_MAX = COUNT_MAX - 2
+
+/** The library ignores a misspelt option, such as `blockduration`. */
+function assertSpelling(options: object): void {
+  for (const name of Object.keys(options)) {
+    if (KNOWN_OPTIONS.includes(name) || REFUSED_OPTIONS.includes(name)) continue
+    const meant = nearestWord(name, KNOWN_OPTIONS)
+    if (meant === undefined) continue
+    throw new Error(`RateLimiterWeir: unknown option "${name}" (did you mean "${meant}"?)`)
+  }
+}
 
 function clientOptionsOf(
   options: RateLimiterWeirOptions,

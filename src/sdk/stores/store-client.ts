@@ -3,7 +3,6 @@ import type { Decided, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client, Step, StepsCheck } from '../client/client.ts'
 import type { WithDefaultUrl } from '../client/client-options.ts'
 import type { ClientOptions } from '../client/create-client.ts'
-import { WeirRequestError } from '../client/request-error.ts'
 import { reportUnlogged } from '../guard/reports.ts'
 import { publicError } from '../middleware/public-error.ts'
 import { Warnings } from '../middleware/warnings.ts'
@@ -27,6 +26,9 @@ const DEFAULT_RULE = 'limits'
 /** Ten years, the longest window of a node. Applications write "forever" as a huge number. */
 const WINDOW_MS_MAX = 10 * 366 * 86_400_000
 
+/** A longer window is a quota. Its keys do not contain its limit, so its usage outlasts a change of that. */
+export const RATE_WINDOW_MS_MAX = 86_400_000
+
 /** The nearest length that a window can have. */
 export function windowMsOf(ms: number): number {
   return Math.min(Math.ceil(ms), WINDOW_MS_MAX)
@@ -37,6 +39,11 @@ export function windowMsOf(ms: number): number {
  * which no key reaches. `weir explain` knows it, and gives no verdict for such keys.
  */
 export const HITS_MAX = 720_720_000
+
+/** The calls that have led here. They tell apart two limiters with the same options. */
+export function placeInCode(): string {
+  return `${new Error().stack}`
+}
 
 /** A window that opens with its first hit. */
 export function firstHitWindow(count: number, ms: number): Step['limits'] {
@@ -76,13 +83,15 @@ interface RuleState {
   /** The running changes by key. The deadline of the client ends each one. */
   readonly changes: Map<string, Promise<unknown>>
   readonly ownCounts: Map<string, OwnCount>
+  /** The limiters that were created in this turn of the event loop, by the beginning of their keys. */
+  readonly claims: Map<string, string>
 }
 
 const ruleStates = new WeakMap<object, Map<string, RuleState>>()
 
 function ruleStateOf(client: object, rule: string): RuleState {
   const states = ruleStates.get(client) ?? new Map<string, RuleState>()
-  const state = states.get(rule) ?? { changes: new Map(), ownCounts: new Map() }
+  const state = states.get(rule) ?? { changes: new Map(), ownCounts: new Map(), claims: new Map() }
   ruleStates.set(client, states.set(rule, state))
   return state
 }
@@ -91,7 +100,7 @@ function ruleStateOf(client: object, rule: string): RuleState {
 const OWN_COUNTS_MAX = 10_000
 
 /** All stores of a process report a problem once a minute. */
-const warnings = new Warnings()
+export const warnings = new Warnings()
 
 /**
  * The limiter has failed. Express and NestJS answer 503 for an error with these fields. They may
@@ -116,6 +125,7 @@ export class StoreClient {
   readonly #source: SharedClient | PooledClient
   readonly #changes: RuleState['changes']
   readonly #ownCounts: RuleState['ownCounts']
+  readonly #claims: RuleState['claims']
 
   /** @throws Error for an invalid option. `store` names what the options belong to. */
   constructor(
@@ -131,13 +141,25 @@ export class StoreClient {
     } else {
       this.#source = new PooledClient(source)
     }
-    const { changes, ownCounts } = ruleStateOf(this.#client, rule)
+    const { changes, ownCounts, claims } = ruleStateOf(this.#client, rule)
     this.#changes = changes
     this.#ownCounts = ownCounts
+    this.#claims = claims
   }
 
   get #client(): SharedClient['client'] {
     return this.#source.client
+  }
+
+  /**
+   * Returns false if a limiter with another `identity` has just taken these keys. An application creates
+   * its limiters at once. One that comes later is the same again: for the next request, or after a reload.
+   */
+  claim(prefix: string, identity: string): boolean {
+    const claims = this.#claims
+    if (claims.size === 0) queueMicrotask(() => claims.clear())
+    if (!claims.has(prefix)) claims.set(prefix, identity)
+    return claims.get(prefix) === identity
   }
 
   /**
@@ -147,13 +169,17 @@ export class StoreClient {
    */
   async check(check: Check | StepsCheck, mayFailOpen = true): Promise<NodeAnswer | undefined> {
     const answer = await this.#client.check(check).catch((error: unknown) => {
-      throw publicError(this.#withRemedy(error), warnings)
+      throw publicError(error, warnings)
     })
     if (answer.failure === undefined) {
       if (answer.reason !== 'overloaded') return answer
       throw new UnavailableError('overloaded', 'The node has no room for more keys: raise keysMax.')
     }
     const { code, detail } = answer.failure
+    if (code === 'unknown_rule') {
+      const rule = `{ name: ${this.rule}, limits: unlimited, limits_from_request: true }`
+      warnings.everyMinute(`A store cannot count: add ${rule} to the rules of the nodes.`, rule)
+    }
     if (!answer.allowed || !mayFailOpen) throw new UnavailableError(code, detail)
     reportUnlogged(answer, warnings)
     return undefined
@@ -189,7 +215,7 @@ export class StoreClient {
   async refund(check: Check): Promise<void> {
     this.#lowerOwnCount(check)
     const { failure } = await this.#client.refund(check).catch((error: unknown) => {
-      throw publicError(this.#withRemedy(error), warnings)
+      throw publicError(error, warnings)
     })
     if (failure !== undefined) throw new UnavailableError(failure.code, failure.detail)
   }
@@ -202,7 +228,7 @@ export class StoreClient {
     if (action === 'refund') this.#lowerOwnCount(check)
     const problem = await this.#client[action](check).then(
       ({ failure }) => failure?.detail,
-      (error: unknown) => String(this.#withRemedy(error)),
+      (error: unknown) => String(error),
     )
     if (problem === undefined) return true
     warnings.everyMinute(`A count may not be corrected. ${problem}`, 'adjust')
@@ -244,13 +270,5 @@ export class StoreClient {
     if (count === undefined) return
     count.used -= cost
     if (count.used <= 0) this.#ownCounts.delete(key)
-  }
-
-  /** A node does not know which kind of rule is missing. */
-  #withRemedy(error: unknown): unknown {
-    if (!(error instanceof WeirRequestError) || error.code !== 'unknown_rule') return error
-    const rule = `{ name: ${this.rule}, limits: unlimited, limits_from_request: true }`
-    const detail = `${error.detail}: add ${rule} to the rules of the nodes`
-    return new WeirRequestError(error.code, detail, error.httpStatus)
   }
 }

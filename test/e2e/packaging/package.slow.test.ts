@@ -248,7 +248,7 @@ describe('the examples of the pages on the client and the library', () => {
     const { status, stdout, stderr } = node(['run.js'])
     expect({ status, stdout, stderr }).toEqual({
       status: 0,
-      stdout: "2 left\n2\n[ 'bob' ]\nunknown_rule\n",
+      stdout: "2 left\n2\n[ 'bob' ]\ninvalid_key\n",
       stderr: '',
     })
   })

@@ -200,8 +200,8 @@ describe('a key with limits in requests', () => {
     const get = async () => (await fetch(`http://127.0.0.1:${port}`)).status
     for (const node of cluster) {
       expect([await get(), await get(), await get()]).toEqual([200, 200, 429])
-      expect(await commandsAt(node, 'ann')('reset')).toMatch(/nothing was.*rl:900000:ann/s)
-      const weir = commandsAt(node, 'rl:900000:ann')
+      expect(await commandsAt(node, 'ann')('reset')).toMatch(/nothing was.*rl:900000\/2:ann/s)
+      const weir = commandsAt(node, 'rl:900000/2:ann')
       expect(await weir('explain')).toMatch(/ 3 used in the window.*=> UNKNOWN Weir only counts/s)
       expect(await weir('reset')).toContain('all its tokens again')
     }

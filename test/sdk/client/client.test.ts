@@ -100,12 +100,14 @@ describe('a batch', () => {
     const answers = await openClient(url).checkAll([
       { ...CHECK, cost: 3 },
       CHECK,
+      { ...CHECK, cost: 4 },
       { rule: 'nobody', key: 'a' },
     ])
     expect(answers).toMatchObject([
       { allowed: true },
       { allowed: false },
-      { error: { code: 'unknown_rule' } },
+      { error: { code: 'invalid_cost' } },
+      { allowed: true, failure: { code: 'unknown_rule' } },
     ])
   })
 
@@ -121,7 +123,6 @@ describe('a batch', () => {
 
 describe('an error of the caller is thrown, independent of onFailure', () => {
   test.each([
-    ['unknown_rule', { rule: 'nobody', key: 'a' }],
     ['invalid_cost', { ...CHECK, cost: 4 }],
     ['invalid_request', { ...CHECK, cost: 0.5 }],
   ])('%s', async (code, check) => {
@@ -139,7 +140,7 @@ describe('an error of the caller is thrown, independent of onFailure', () => {
     const { url } = await startServers()
     const asking = openClient(url)
     for (let wrong = 0; wrong < 2 * CIRCUIT_FAILURES; wrong++) {
-      await expect(asking.check({ rule: 'nobody', key: 'a' })).rejects.toThrow('unknown_rule')
+      await expect(asking.check({ ...CHECK, cost: 4 })).rejects.toThrow('invalid_cost')
     }
     expect(await asking.check(CHECK)).toMatchObject({ reason: 'under_limit' })
   })

@@ -78,7 +78,7 @@ test('a node adds only valid reports to its metric, which begins at 0', async ()
     /^rate_limiter_client_failures_total (.*)$/m.exec((await data.inject('/metrics')).body)?.[1]
   const post = async (url: string, count: unknown) =>
     (await data.inject({ method: 'POST', url, payload: { count } })).statusCode
-  for (const count of [0, -1, 1.5, '2', 1e9 + 1, null, undefined]) {
+  for (const count of [-1, 1.5, '2', 1e9 + 1, null, undefined]) {
     expect(await post('/v1/failures', count), `${count}`).toBe(400)
   }
   for (const url of ['/v1/forward-auth', '/v1/ext-authz/v1/failures']) await post(url, 1)

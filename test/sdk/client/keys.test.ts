@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { CIRCUIT_FAILURES } from '../../../src/sdk/client/routing/circuit-breaker.ts'
 import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
 import { CHECK, DECISION } from './sample-check.ts'
+import { NO_IDS, ObjectId } from './sample-ids.ts'
 
 const KEYS = { rule: 'per-user', keys: ['a', 'b', 'a'] }
 
@@ -31,10 +32,10 @@ describe('many keys of one rule', () => {
   test('are not counted if one of them is invalid', async () => {
     const { url } = await startServers()
     const asking = openClient(url)
-    const promise = asking.checkKeys({ rule: 'per-user', keys: ['a', 7 as never] })
+    const promise = asking.checkKeys({ rule: 'per-user', keys: ['a', Number.NaN] })
     await expect(promise).rejects.toMatchObject({
-      code: 'invalid_request',
-      detail: expect.stringContaining('/keys/1'),
+      code: 'invalid_key',
+      detail: expect.stringContaining('the key is NaN'),
     })
     expect(await asking.check({ ...CHECK, cost: 0 })).toMatchObject({ remaining: 3 })
   })
@@ -73,4 +74,26 @@ describe('many keys of one rule', () => {
     await expect.poll(async () => (await asking.checkKeys(KEYS)).reason).toEqual(answers.reason)
     expect(server.asked[CIRCUIT_FAILURES]).toEqual({ ...CHECK, cost: 0 })
   })
+})
+
+test('an id counts as its text in all calls', async () => {
+  const client = openClient((await startServers()).url)
+  const { rule } = CHECK
+  const key = new ObjectId('7')
+  await client.check({ rule, key: 7, descriptors: { team: { toString: () => 'a' }, plan: 7n } })
+  await client.checkKeys({ rule, keys: [7n] })
+  await client.refund({ rule, key })
+  await client.reserve({ all: [{ rule, key }] })
+  const { keys } = await client.usage({ rule, keys: [key, { key }] })
+  expect(keys).toMatchObject(Array(2).fill({ key: '7', usage: [{ used: 2 }] }))
+})
+
+test('a key or descriptor that is no id is an error of the caller', async () => {
+  const client = openClient((await startServers()).url)
+  for (const value of [null, Promise.resolve('a'), ...NO_IDS] as never[]) {
+    await expect(client.check({ ...CHECK, key: value })).rejects.toThrow('invalid_key: the key is')
+  }
+  for (const plan of [Number.NaN, {}, Promise.resolve('a')]) {
+    await expect(client.check({ ...CHECK, descriptors: { plan } })).rejects.toThrow('"plan" is')
+  }
 })

@@ -125,8 +125,8 @@ test('calls onDenied and onUnavailable, and leaves the log of a failure to the c
   expect(warnings.filter(([text]) => !text.includes('Weir fails open'))).toEqual([])
 })
 
-test('throws for an unknown rule and for invalid options', async () => {
-  await expect(setUp({ rule: 'none' }).send()).rejects.toThrow('unknown_rule')
+test('throws for a rejected check and for invalid options', async () => {
+  await expect(setUp({ rule: 'three', cost: () => 0.5 }).send()).rejects.toThrow('invalid_request')
   expect(() => setUp({ rule: 'three', count: 'faild' as never })).toThrow('"count" must be')
 })
 

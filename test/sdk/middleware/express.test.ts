@@ -88,23 +88,22 @@ test('knows the types of Express', async () => {
   createServer((request, response) => limit(request, response, () => response.end()))
 })
 
-test('warns if it reads the body before it is parsed', async () => {
+test('fails if it reads the fields of a body before they are parsed', async () => {
   const { node } = buildServers()
   const key = (request: express.Request) => `user:${request.body?.user}`
   const app = express()
   app.post('/late', express.json(), rateLimit({ node, rule: 'per-user', key }), echo)
   app.post('/early', rateLimit({ node, rule: 'per-user', key }), express.json(), echo)
   const url = await serveHttp(app)
-  const post = async (path: string) => {
-    const headers = { 'content-type': 'application/json' }
-    const reply = await fetch(url + path, { method: 'POST', headers, body: '{"user":"a"}' })
-    return reply.json()
+  const post = async (path: string, type = 'application/json') => {
+    const headers = { 'content-type': type }
+    return (await fetch(url + path, { method: 'POST', headers, body: '{"user":"a"}' })).status
   }
-  expect(await post('/late')).toEqual({ user: 'a' })
+  expect(await post('/late')).toBe(200)
   expect(await warnings.read()).toEqual([])
-  expect(await post('/early')).toEqual({ user: 'a' })
-  expect(await post('/early')).toEqual({ user: 'a' })
-  expect(await warnings.read()).toEqual([expect.stringContaining('add express.json() before')])
+  expect([await post('/early'), await post('/early')]).toEqual([500, 500])
+  expect(await warnings.read()).toEqual([expect.stringContaining('add express.json()')])
+  expect(await post('/early', 'image/png')).toBe(200)
 })
 
 test.each(['before', 'after'])('browsers can show the limit, with CORS %s it', async (when) => {

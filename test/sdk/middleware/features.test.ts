@@ -16,8 +16,6 @@ describe.each(apps)('%s', (_framework, start) => {
   test('counts keys that are not text', async () => {
     const url = await appWith({ key: () => 42 })
     expect(await statuses(url, 4)).toEqual([200, 200, 200, 429])
-    const lists = await appWith({ key: () => ['a', 'b'], onMissingKey: 'skip' })
-    expect(await statuses(lists, 4)).toEqual([200, 200, 200, 429])
     const none = await appWith({ key: () => null })
     expect(await statuses(none, 1)).toEqual([400])
   })
@@ -63,9 +61,9 @@ describe.each(apps)('%s', (_framework, start) => {
 
   test('never sends the names of rules in an error', async () => {
     const client = openClient((await startServers()).url)
-    const url = await appWith({ node: undefined, client, rule: 'logn' })
+    const url = await appWith({ node: undefined, client, rule: 'logn', onFailure: 'closed' })
     const reply = await fetch(url)
-    expect(reply.status).toBe(500)
+    expect(reply.status).toBe(503)
     expect(await reply.text()).not.toMatch(/login|per-user/)
     expect(await warnings.read()).toEqual([expect.stringContaining('known: per-user, login')])
   })

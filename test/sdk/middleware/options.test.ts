@@ -1,8 +1,16 @@
+import fastifyRateLimit from '@fastify/rate-limit'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
-import { rateLimit as limitFetch } from '../../../src/sdk/fetch/index.ts'
+import { createClient } from '../../../src/sdk/client/index.ts'
+import {
+  createClient as createFetchClient,
+  rateLimit as limitFetch,
+} from '../../../src/sdk/fetch/index.ts'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
+import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
+import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.ts'
+import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
 import { createFastify } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
@@ -64,9 +72,15 @@ describe.each(frameworks)('%s', (_framework, register) => {
     )
   })
 
-  test('warns of a rule that the node does not have, because a reload may add it', async () => {
-    await register({ ...valid, rule: 'per-usr' })
-    expect(await warnings.read()).toEqual([expect.stringContaining('did you mean "per-user"?')])
+  test('refuses a rule that the node lacks, unless onFailure decides until a reload', async () => {
+    await expect(register({ ...valid, rule: 'per-usr' })).rejects.toThrow(
+      'did you mean "per-user"?',
+    )
+    await register({ ...valid, rule: 'per-usr', onFailure: 'open' })
+  })
+
+  test('refuses a rule that is undefined', async () => {
+    await expect(register({ node, rule: undefined })).rejects.toThrow('"rule"')
   })
 
   test('accepts valid options without a warning', async () => {
@@ -88,12 +102,35 @@ describe('the options of a route in Fastify', () => {
     expect(() => app.get('/a', { config: { weir: weir as never } }, () => 'a')).toThrow(message)
   })
 
-  test('cause a warning if there is no rule', async () => {
+  test.each([
+    [{ node }, { cost: 3 }],
+    [{ node }, { rule: undefined }],
+    [valid, { rule: undefined }],
+  ])('stop the start if there is no rule (%#)', async (options, weir) => {
+    const app = createFastify()
+    await app.register(limitFastify, options)
+    expect(() => app.get('/a', { config: { weir: weir as never } }, () => 'a')).toThrow(
+      'config.weir of GET /a: "rule" is undefined',
+    )
+  })
+
+  test('stop the start if neither they nor the plugin name a rule', async () => {
     const app = createFastify()
     await app.register(limitFastify, { node })
-    app.get('/a', { config: { weir: { cost: 3 } } }, () => 'a')
-    expect(await warnings.read()).toEqual(['config.weir of GET /a: not limited without "rule"'])
+    await expect(app.get('/a', () => 'a').ready()).rejects.toThrow('nothing is limited')
   })
+
+  test.each([{ max: 5 }, false] as const)(
+    'stop the start if config.rateLimit %j is left over',
+    async (rateLimit) => {
+      const app = createFastify()
+      await app.register(limitFastify, valid)
+      const add = () => app.get('/a', { config: { rateLimit } }, () => 'a')
+      expect(add).toThrow('config.rateLimit of GET /a has no effect')
+      await app.register(fastifyRateLimit)
+      expect(add).not.toThrow()
+    },
+  )
 
   test('are checked at the first request if the plugin is registered later', async () => {
     const app = createFastify()
@@ -102,10 +139,7 @@ describe('the options of a route in Fastify', () => {
     const reply = await app.inject('/a')
     expect(reply.statusCode).toBe(500)
     expect(reply.body).not.toContain('login')
-    expect(await warnings.read()).toEqual([
-      expect.stringContaining('did you mean "login"?'),
-      expect.stringContaining('rule "logn" is not defined'),
-    ])
+    expect(await warnings.read()).toEqual([expect.stringContaining('did you mean "login"?')])
   })
 })
 
@@ -119,4 +153,17 @@ test.each([
 ])('weir/fetch refuses %s: %j before the first request', (name, value) => {
   const options = { client: { check: () => undefined }, rule: 'api', [name]: value }
   expect(() => limitFetch(options as never)).toThrow(`the option "${name}" must be`)
+})
+
+test('clients and stores refuse a misspelt onFailure', () => {
+  const options = { url: 'http://127.0.0.1:1', onFailure: 'close' as never }
+  for (const create of [
+    () => createClient(options),
+    () => createFetchClient(options),
+    () => new WeirStore(options),
+    () => new WeirThrottlerStorage(options),
+    () => new RateLimiterWeir({ ...options, points: 5, duration: 60 }),
+  ]) {
+    expect(create).toThrow('must be "open" or "closed"')
+  }
 })

@@ -108,7 +108,7 @@ describe.for(PLATFORMS)('%s', (platform) => {
   const ofSetup = (lines: string[]) => lines.filter((line) => !line.includes('every address'))
 
   test.for(['before', 'after'] as const)(
-    'with CORS %s the limit, preflights do not count and a browser can read the denial',
+    'with CORS %s the limit, preflights take no tokens of the key and a browser can read the denial',
     async (cors) => {
       const { send } = await start(platform, { cors })
       const statuses: number[] = []
@@ -129,7 +129,7 @@ describe.for(PLATFORMS)('%s', (platform) => {
 
   test.for([
     [CALL, 6, 429],
-    [PREFLIGHT, 20, 200],
+    [PREFLIGHT, 6, 200],
   ] as const)('OPTIONS with %j reaches a handler %i times', async ([headers, runs, status]) => {
     const { send, work } = await start(platform)
     await Promise.all(Array.from({ length: 20 }, () => send('OPTIONS', headers)))
@@ -148,7 +148,7 @@ describe.for(PLATFORMS)('%s', (platform) => {
 
   test('an unknown rule is logged with its cause', async () => {
     const { send, log } = await start(platform, { options: { rule: 'apj' } })
-    expect((await send('GET', CALL)).status).toBe(500)
+    expect((await send('GET', CALL)).status).toBe(200)
     expect(ofSetup(await log())).toEqual([expect.stringMatching(/unknown_rule.*"apj"/)])
   })
 })

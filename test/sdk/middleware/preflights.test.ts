@@ -1,9 +1,9 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Preflights } from '../../../src/sdk/guard/preflights.ts'
-import { WarningLog } from '../../../src/sdk/guard/warnings.ts'
+import express from 'express'
+import { describe, expect, test, vi } from 'vitest'
+import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit } from '../../../src/sdk/middleware/fastify.ts'
-import { openClient, startServers } from '../../support/http/test-servers.ts'
-import { createFastify } from './apps.ts'
+import { openClient, serveHttp, startServers } from '../../support/http/test-servers.ts'
+import { createFastify, hello } from './apps.ts'
 import { type GUARDS, type Limit, startGuarded } from './every-guard.ts'
 
 // The cases that all languages share are in scenarios.slow.test.ts.
@@ -13,6 +13,7 @@ const RULES = {
   rules: [
     { name: 'two', limits: [{ rate: '2/d' }], limits_from_request: true },
     { name: 'jobs', limits: [{ algorithm: 'concurrency', count: 1, expires: '1h' }] },
+    { name: 'redeem', limits: [{ rate: '5/h' }] },
     { name: 'paid', tier: '{descriptor.plan}', tier_default: 'none' },
   ],
   tiers: { none: { limits: [{ rate: '0/s' }] } },
@@ -47,6 +48,25 @@ describe.for(['Express 5', 'weir/fetch'] as const)('%s', (guard) => {
     const app = await start(guard, { rule: 'two', limits: () => [{ rate: 'undefined/m' }] })
     expect(await app.preflight('a')).toEqual([200, '2'])
     expect(await app.preflight('127.0.0.1')).toEqual([429, null])
+  })
+
+  test('a preflight returns its own permit', async () => {
+    const app = await start(guard, { rule: 'jobs' })
+    for (let sent = 0; sent < 3; sent++)
+      expect(await (await app.send(PREFLIGHT)).text()).toBe('work')
+  })
+
+  test('a refused request of an address earns no preflight', async () => {
+    const { send } = await start(guard, { rule: 'redeem', key: undefined, origins: '*' })
+    for (let sent = 0; sent < 5; sent++) await Promise.all([send({}), send(PREFLIGHT)])
+    expect((await send({ origin: PREFLIGHT.origin })).status).toBe(429)
+    expect((await send(PREFLIGHT)).status).toBe(429)
+  })
+
+  test('a preflight passes for a key in debt', async () => {
+    const app = await start(guard, { rule: 'two' })
+    for (const cost of [2, 2]) await app.client.penalty({ rule: 'two', key: 'a', cost })
+    expect(await app.preflight('a')).toEqual([200, '0'])
   })
 
   test('an unknown rule is no error of a preflight', async () => {
@@ -115,103 +135,72 @@ test('streams and batches tell a plan of 0 from a block of the same rule', async
   )
 })
 
-test('in Fastify, requests of all routes earn preflights for the route that answers them', async () => {
-  const { client } = await start('weir/fetch', { rule: 'two' })
-  const earn = vi.spyOn(Preflights.prototype, 'earn')
-  const admit = vi.spyOn(Preflights.prototype, 'admit')
-  onTestFinished(() => void vi.restoreAllMocks())
-  const app = createFastify()
-  await app.register(rateLimit, { client, rule: 'paid' })
-  const routes = {
-    '/own': { rule: 'jobs' },
-    '/skipped': { skip: () => true },
-    '/free': false,
-  } as const
-  for (const [url, weir] of Object.entries(routes))
-    app.get(url, { config: { weir } }, async () => 'work')
-  const headers = { origin: PREFLIGHT.origin, 'access-control-request-method': 'GET' }
-  await app.inject({ method: 'OPTIONS', url: '/own', headers })
-  for (const url of [...Object.keys(routes), '/refused']) await app.inject({ url })
-  expect(earn.mock.contexts.map((one) => one === admit.mock.contexts[0])).toEqual([
-    true,
-    true,
-    true,
-  ])
+const HEADERS = { origin: PREFLIGHT.origin, 'access-control-request-method': 'POST' }
+
+test.for(['client', 'node'])(
+  'with a %s, 5 of 200 guesses reach the handler as preflights',
+  async (kind) => {
+    const { url, node } = await startServers({ rules: RULES })
+    const source = kind === 'node' ? { node } : { client: openClient(url) }
+    const handler = vi.fn(hello)
+    const app = await serveHttp(
+      express().all('/redeem', limitExpress({ ...source, rule: 'redeem' }), handler),
+    )
+    for (let code = 0; code < 200; code++) {
+      await fetch(`${app}/redeem?code=${code}`, { method: 'OPTIONS', headers: HEADERS })
+    }
+    expect(handler).toHaveBeenCalledTimes(5)
+  },
+)
+
+describe.for(['Express 5', 'Fastify', 'weir/fetch'] as const)('%s', (guard) => {
+  test.for([
+    ['do not count', { count: 'failed', key: undefined }],
+    ['are skipped', { key: undefined, skip: ({ method }: Request) => method === 'POST' }],
+    ['have many keys', {}],
+    [
+      'have another key than their preflights',
+      { key: ({ method }: Request) => (method === 'POST' ? crypto.randomUUID() : 'anonymous') },
+    ],
+  ] as const)(
+    'browsers are never refused by two servers if their requests %s',
+    async ([, options]) => {
+      const { url } = await startServers({ rules: RULES })
+      const open = () =>
+        startGuarded(guard, [{ client: openClient(url), rule: 'redeem', ...options }])
+      const [one, other] = [await open(), await open()]
+      for (let round = 0; round < 12; round++) {
+        const [first, second] = round % 2 === 0 ? [one, other] : [other, one]
+        expect((await first.send({ ...PREFLIGHT, key: null })).status).toBe(200)
+        expect((await second.send({ origin: PREFLIGHT.origin, key: `${round}` })).status).toBe(200)
+      }
+    },
+  )
 })
 
-describe('the allowance', () => {
-  const OFFICE = '192.0.2.1'
+test.for(['paid', 'renamed'])(
+  'the step "%s" does not keep the others from counting a preflight',
+  async (rule) => {
+    const app = await start('Express 5', { all: [{ rule }, { rule: 'two' }] })
+    const replies = [await app.preflight('a'), await app.preflight('a'), await app.preflight('a')]
+    expect(replies.map(([status]) => status)).toEqual([200, 200, 429])
+  },
+)
 
-  /** `passing` says how many of 1,100 preflights pass. By default, each has another key. */
-  function flood() {
-    const now = vi.spyOn(performance, 'now').mockReturnValue(0)
-    onTestFinished(() => now.mockRestore())
-    const preflights = new Preflights(new WarningLog(() => undefined))
-    const passing = (address?: string, key?: string) =>
-      Array.from({ length: 1_100 }, (_, at) => [{ rule: 'api', key: key ?? `key-${at}` }]).filter(
-        (steps) => preflights.admit(steps, address) === undefined,
-      ).length
-    return { now, preflights, passing }
+test('in Fastify, a route that answers only preflights does not count them', async () => {
+  const app = createFastify()
+  await app.register(rateLimit, {
+    node: (await startServers({ rules: RULES })).node,
+    rule: 'redeem',
+  })
+  app.options('/cors/*', () => 'fine')
+  app.all('/redeem', () => 'work')
+  const lastOfSix = async (url: string) => {
+    const send = () => app.inject({ method: 'OPTIONS', url, headers: HEADERS })
+    for (let sent = 0; sent < 5; sent++) await send()
+    return (await send()).statusCode
   }
-
-  test('grows with the requests of the address, and renews after a minute', () => {
-    const { now, preflights, passing } = flood()
-    expect(passing(OFFICE)).toBe(1_000)
-    for (const address of [OFFICE, `::ffff:${OFFICE}`, '192.0.2.2']) preflights.earn(address)
-    expect(passing(OFFICE)).toBe(2)
-    now.mockReturnValue(60_000)
-    expect(passing(OFFICE)).toBe(1_000)
-  })
-
-  test('is that of each network, also if visitors share a key', () => {
-    const { passing } = flood()
-    const addresses = [OFFICE, '2001:db8::1', '2001:db8::2', undefined]
-    expect(addresses.map((address) => passing(address, 'anonymous'))).toEqual([
-      1_000, 1_000, 0, 1_000,
-    ])
-  })
-
-  test('is that of the address in the key behind a proxy', () => {
-    const { preflights, passing } = flood()
-    for (const key of [OFFICE, '2001:db8::/64']) expect(passing('10.0.0.1', key)).toBe(1_000)
-    preflights.earn('10.0.0.1')
-    expect(passing('10.0.0.1', `${OFFICE}/32`)).toBe(1)
-  })
-
-  test.for([
-    [0, 5_000],
-    [1_200, 11_000],
-  ] as const)('ends a flood of addresses as keys, after %i requests', ([requests, passes]) => {
-    const { now, preflights, passing } = flood()
-    for (let at = 0; at < requests; at++) preflights.earn(OFFICE)
-    const keys = Array.from({ length: 12_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`)
-    const passed = keys.filter((key) => !preflights.admit([{ rule: 'api', key }], OFFICE))
-    expect([passed.length, passing(OFFICE)]).toEqual([passes, 0])
-    now.mockReturnValue(60_000)
-    expect(passing(OFFICE)).toBe(1_000)
-  })
-
-  test('is not used up by a key that names the address from elsewhere', () => {
-    const { passing } = flood()
-    expect([passing('192.0.2.2', OFFICE), passing(OFFICE)]).toEqual([1_000, 1_000])
-  })
-
-  test('of a busy proxy is not used up by one of its clients', () => {
-    const { preflights, passing } = flood()
-    for (let at = 0; at < 6_000; at++) preflights.earn('10.0.0.1')
-    for (let at = 0; at < 7; at++) passing('10.0.0.1', OFFICE)
-    const others = Array.from({ length: 6 }, (_, at) => passing('10.0.0.1', `198.51.100.${at}`))
-    expect([passing('10.0.0.1', OFFICE), others]).toEqual([0, Array(6).fill(1_100)])
-  })
-
-  test.for(['earn', 'admit'])('renews after `%s` has seen more than 10,000 addresses', (method) => {
-    const { preflights, passing } = flood()
-    passing(OFFICE)
-    for (let at = 0; at <= 10_000; at++) {
-      const address = `10.0.${at >> 8}.${at & 255}`
-      if (method === 'earn') preflights.earn(address)
-      else preflights.admit([{ rule: 'api', key: 'a' }], address)
-    }
-    expect(passing(OFFICE)).toBe(1_000)
-  })
+  expect(await lastOfSix('/cors/a')).toBe(200)
+  expect(await lastOfSix('/unknown')).toBe(404)
+  expect(await lastOfSix('/redeem')).toBe(429)
 })

@@ -1,5 +1,8 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createClient, rateLimit } from '../../../src/sdk/fetch/index.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
+import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
 import { apps, statuses, trust } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
@@ -7,6 +10,17 @@ const warnings = collectWarnings()
 afterEach(async () => {
   trust.proxy = false
 })
+
+const FORWARDED = { 'x-forwarded-for': '203.0.113.7' }
+
+async function startNode() {
+  const { url, data } = await startServers()
+  const reported = async () =>
+    /^rate_limiter_untrusted_proxy_requests_total (.*)$/m.exec(
+      (await data.inject('/metrics')).body,
+    )?.[1]
+  return { url, reported }
+}
 
 describe.each(apps)('%s', (framework, start) => {
   function appWith(options: { readonly allowList?: readonly string[] }): Promise<string> {
@@ -36,6 +50,18 @@ describe.each(apps)('%s', (framework, start) => {
     expect(await warnings.read()).toEqual([expect.stringContaining('set "trust proxy" in Express')])
   })
 
+  test('a node counts a request from an untrusted proxy, once for all limits', async () => {
+    const { url, reported } = await startNode()
+    const client = openClient(url)
+    await statuses(
+      await start({ client, rule: 'per-user' }, { client, rule: 'login' }),
+      1,
+      FORWARDED,
+    )
+    await expect.poll(reported).toBe('1')
+    expect(await warnings.read()).toContainEqual(expect.stringContaining('"trustProxy" in Fastify'))
+  })
+
   test('warns once if the app trusts every address, and ignores the allow list', async () => {
     trust.proxy = true
     const url = await appWith({ allowList: ['10.0.0.0/8'] })
@@ -60,5 +86,56 @@ describe.each(apps)('%s', (framework, start) => {
     const others = { 'x-forwarded-for': '10.0.0.1, 203.0.113.7' }
     expect(await statuses(url, 4, others)).toEqual([200, 200, 200, 429])
     expect(await warnings.read()).toEqual([])
+  })
+})
+
+describe('weir/fetch', () => {
+  async function start(options: object = {}) {
+    const warn = vi.spyOn(console, 'warn').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const { url, reported } = await startNode()
+    const client = createClient({ url, onFailure: 'closed', deadlineMs: PATIENCE_MS })
+    const limit = rateLimit({ client, rule: 'per-user', ...options })
+    const send = (address: string, headers: Record<string, string> = FORWARDED) =>
+      limit(new Request('http://api.test', { headers }), () => new Response(), { address })
+    return { client, send, reported, logged: () => warn.mock.calls.flat() }
+  }
+
+  test('names the choice for an untrusted proxy in the log, and a node counts it', async () => {
+    const { send, reported, logged } = await start()
+    await send('10.0.0.1')
+    expect(logged()).toEqual([expect.stringMatching(/share one limit.*\{ address \}/)])
+    await expect.poll(reported).toBe('1')
+  })
+
+  test('reports only private addresses that no header names', async () => {
+    const { client, send } = await start()
+    const note = vi.spyOn(client, 'noteUntrustedProxy')
+    for (const address of ['198.51.100.1', '172.32.0.1', '100.128.0.1', '2001:db8::1'])
+      await send(address)
+    await send('10.0.0.1', {})
+    await send('10.0.0.1', { 'x-forwarded-for': '203.0.113.7, 10.0.0.1' })
+    await send('fd00::1', { forwarded: 'for="[fd00::1]:443";proto=https' })
+    expect(note).not.toHaveBeenCalled()
+    const proxies = [
+      '::ffff:127.0.0.1',
+      '172.31.0.1',
+      '192.168.0.1',
+      '100.64.0.1',
+      '::1',
+      'fd00::1',
+      'fe80::1',
+    ]
+    for (const address of proxies) await send(address)
+    expect(note).toHaveBeenCalledTimes(proxies.length)
+  })
+
+  test.each([
+    ['alice', 0],
+    ['login:10.0.0.1', 1],
+  ])('the key %s causes %i warnings', async (key, count) => {
+    const { send, logged } = await start({ key: () => key })
+    await send('10.0.0.1')
+    expect(logged()).toHaveLength(count)
   })
 })

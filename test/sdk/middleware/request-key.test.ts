@@ -2,7 +2,10 @@ import type { IncomingMessage } from 'node:http'
 import { describe, expect, test, vi } from 'vitest'
 import { RateLimitGuard } from '../../../src/sdk/middleware/rate-limit-guard.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
+import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { NO_IDS, ObjectId } from '../client/sample-ids.ts'
 import { apps, statuses } from './apps.ts'
+import { startGuarded } from './every-guard.ts'
 
 /** The keys of requests with these addresses. */
 async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
@@ -69,13 +72,42 @@ test('a long text that a proxy gives as the address is hashed', async () => {
   expect(await keysOf([{ ip }], () => ip)).toEqual([expect.stringMatching(/^sha256:/)])
 })
 
-test('a CORS preflight needs no key', () => {
+test('a CORS preflight needs no key', async () => {
   const guard = new RateLimitGuard<Partial<IncomingMessage>>(buildServers(), {
     rule: 'per-user',
     key: () => undefined,
   })
   const headers = { origin: 'https://shop.example', 'access-control-request-method': 'POST' }
-  expect(guard.decide({ method: 'OPTIONS', headers })).toMatchObject({ allowed: true })
+  expect(await guard.decide({ method: 'OPTIONS', headers })).toMatchObject({ allowed: true })
   expect(guard.decide({ method: 'GET', headers })).toMatchObject({ status: 400 })
   expect(guard.decide({ method: 'OPTIONS', headers: {} })).toMatchObject({ status: 400 })
+})
+
+describe.for(['Express 5', 'Fastify', 'weir/fetch'] as const)('in %s', (guard) => {
+  async function start(ids: unknown[]) {
+    const overrides = ['65f1a2', '7'].map((key) => ({
+      rule: 'api',
+      key,
+      limits: [{ rate: '0/s' }],
+    }))
+    const rules = { rules: [{ name: 'api', limits: [{ rate: '100/h' }] }], overrides }
+    const client = openClient((await startServers({ rules })).url, { onFailure: 'open' })
+    const left = [...ids]
+    const app = await startGuarded(guard, [{ client, rule: 'api', key: () => left.shift() }])
+    const replies: number[] = []
+    for (const _ of ids) replies.push((await app.send({}).catch(() => ({ status: 500 }))).status)
+    return replies
+  }
+
+  test('an id counts as its text, so its block applies', async () => {
+    const uuid = { toString: () => '65f1a2' }
+    expect(await start([new ObjectId('65f1a2'), uuid, 7n, 7, 8n])).toEqual([
+      429, 429, 429, 429, 200,
+    ])
+  })
+
+  test('a key that is no id is an error, although the client fails open', async () => {
+    const values = [...NO_IDS, new Date()]
+    expect(await start(values)).toEqual(values.map(() => 500))
+  })
 })

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { repeatRequest } from '../../clients/repeat-request.ts'
 import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { clientWithoutNode, openClient, startScripted } from '../../support/http/test-servers.ts'
@@ -53,11 +53,6 @@ describe.for(GUARDS)('%s', (guard) => {
       ...(descriptors !== undefined && { descriptors: () => descriptors }),
     }))
     const app = await startGuarded(guard, limits, scenario.appAllows)
-    if (scenario.warnings.includes('preflights')) {
-      // Their minute must not end, however busy the machine is.
-      const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
-      onTestFinished(() => now.mockRestore())
-    }
     for (const { status, runs, fields = {}, ...request } of scenario.requests) {
       app.handle.mockClear()
       await repeatRequest(request, async () => {

@@ -9,7 +9,7 @@ import { startScripted, startServers } from '../../support/http/test-servers.ts'
 import { RULES } from './documented-rules.ts'
 
 function openLimiter(options: ClientOptions) {
-  const limiter = new RateLimiterWeir({ ...options, points: 100, duration: 60 })
+  const limiter = new RateLimiterWeir({ ...options, keyPrefix: 'api', points: 100, duration: 60 })
   onTestFinished(() => limiter.close())
   return limiter
 }
@@ -20,7 +20,7 @@ const STORES = Object.entries({
     return { hit: () => limiter.consume('ann'), close: () => limiter.close() }
   },
   WeirStore(options: ClientOptions) {
-    const store = new WeirStore(options)
+    const store = new WeirStore({ ...options, prefix: 'api:' })
     store.init({ windowMs: 60_000 })
     return { hit: () => store.increment('ann'), close: () => store.shutdown() }
   },

@@ -10,10 +10,13 @@ import {
   startServers,
 } from '../../support/http/test-servers.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
+import { NO_IDS, ObjectId } from '../client/sample-ids.ts'
+import { hello, statuses } from '../middleware/apps.ts'
 import { RULES } from './documented-rules.ts'
 import { recordWarnings } from './warnings.ts'
 
 const HOUR_MS = 3_600_000
+const MONTH_MS = 720 * HOUR_MS
 
 function openStore(url: string, options: object = {}): WeirStore {
   const store = new WeirStore({ url, deadlineMs: PATIENCE_MS, ...options })
@@ -80,6 +83,66 @@ test('limiters with another window or prefix count apart, also with one client',
   expect(logged).toEqual([])
 })
 
+test('limiters with one window and limits of 100 and 5 count alone, in any order', async () => {
+  const url = await startNode()
+  const start = (...limits: number[]) => {
+    const app = express()
+    for (const limit of limits) {
+      app.get(`/${limit}`, rateLimit({ windowMs: HOUR_MS, limit, store: openStore(url) }), hello)
+    }
+    return serveHttp(app)
+  }
+  const [one, other] = [await start(100, 5), await start(5, 100)]
+  expect(await statuses(`${one}/100`, 5)).toEqual(Array(5).fill(200))
+  expect(await statuses(`${one}/5`, 3)).toEqual([200, 200, 200])
+  expect(await statuses(`${other}/5`, 3)).toEqual([200, 200, 429])
+})
+
+test.each([
+  ['equal limits', { limit: 5 }, { limit: 5 }],
+  ['functions as limits', { limit: () => 5 }, { limit: () => 100 }],
+  ['a window of a quota', { limit: 5, windowMs: MONTH_MS }, { limit: 100, windowMs: MONTH_MS }],
+])('two limiters with %s stop the start, unless they have a prefix', async (_, one, other) => {
+  const url = await startNode()
+  const common = { windowMs: HOUR_MS, logger: { error: () => undefined, warn: () => undefined } }
+  rateLimit({ ...common, ...one, store: openStore(url) })
+  const create = (options?: object) =>
+    rateLimit({ ...common, ...other, store: openStore(url, options) })
+  expect(create).toThrow('give each store its own "prefix"')
+  expect(() => create({ prefix: 'login:' })).not.toThrow()
+})
+
+test('one store for two different limiters stops the start', async () => {
+  const store = openStore(await startNode())
+  await expect(startApp({ store }, { store, limit: 100 })).rejects.toThrow('the same store')
+})
+
+test('limiters that one line creates for each request share their counts', async () => {
+  const url = await startNode()
+  const stores = [1, 2].map(() => openStore(url))
+  for (const store of stores) store.init({ windowMs: HOUR_MS, limit: 5 })
+  const hits = await Promise.all(stores.map((store) => store.increment('ann')))
+  expect(hits.map(({ totalHits }) => totalHits).sort()).toEqual([1, 2])
+})
+
+test('the key of a quota does not depend on its limit', async () => {
+  const store = openStore(await startNode())
+  store.init({ windowMs: MONTH_MS, limit: 1_000 })
+  expect(store.prefix).toBe(`rl:${MONTH_MS}:`)
+})
+
+test.each([
+  [false, 500],
+  [true, 429],
+])('with passOnStoreError %s, a key that is no id gives %i', async (passOnStoreError, status) => {
+  const keys = [new ObjectId('7'), 7n, 7, undefined, ...NO_IDS]
+  const expected = [200, 200, 429, ...keys.slice(3).map(() => status)]
+  const keyGenerator = () => keys.shift() as string
+  const store = openStore(await startNode())
+  const app = await startApp({ store, keyGenerator, passOnStoreError, validate: false })
+  expect(await app.statuses(...expected.map(() => 200))).toEqual(expected)
+})
+
 test.each([
   [[{ rate: '0/s' }], [429, 429, 429]],
   ['unlimited', [200, 200, 200]],
@@ -102,21 +165,24 @@ test.each([
   await expect(store.resetKey('alice')).resolves.toBeUndefined()
 })
 
-test('an unknown rule is an error, also with onFailure open', async () => {
-  const store = openStore(await startNode(), { rule: 'other', onFailure: 'open' })
-  expect(await (await startApp({ store })).statuses(200)).toEqual([500])
+test.each([
+  ['open', 200],
+  ['closed', 503],
+])('an unknown rule fails %s', async (onFailure, status) => {
+  const store = openStore(await startNode(), { rule: 'other', onFailure })
+  expect(await (await startApp({ store })).statuses(200)).toEqual([status])
 })
 
 test.each([
   [[{ name: 'api', limits: 'unlimited' }], 'rule "limits" is not defined'],
   [[{ name: 'limits', limits: 'unlimited' }], 'set limits_from_request: true'],
-])('with the rules %j, one warning has the cause and the remedy', async (rules, cause) => {
+])('with the rules %j, the log has the cause and the remedy', async (rules, cause) => {
   const warnings = recordWarnings()
   const store = openStore(await startNode({ version: 1, rules }))
   const { statuses } = await startApp({ store, passOnStoreError: true })
   expect(await statuses(200, 200, 200)).toEqual([200, 200, 200])
-  expect(warnings).toEqual([expect.stringContaining(cause)])
-  expect(warnings[0]).toContain('limits_from_request: true')
+  expect(warnings.filter((text) => text.includes(cause))).toHaveLength(1)
+  expect(warnings.at(-1)).toContain('limits_from_request: true')
 })
 
 test('a rejected resetKey or decrement only warns, because callers do not catch it', async () => {
@@ -132,7 +198,7 @@ test('a limiter that the node rejects does not disturb another one with the same
   const client = openClient(await startNode())
   const wrong = await startApp({ store: new WeirStore({ client, rule: 'other' }) })
   const right = await startApp({ store: new WeirStore({ client }) })
-  expect(await wrong.statuses(...Array(20).fill(200))).toEqual(Array(20).fill(500))
+  expect(await wrong.statuses(...Array(20).fill(200))).toEqual(Array(20).fill(200))
   expect(await right.statuses(200, 200, 200)).toEqual([200, 200, 429])
 })
 

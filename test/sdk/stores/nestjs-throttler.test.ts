@@ -126,3 +126,13 @@ test('requires the choice between open and closed', () => {
   const options = { url: 'unix:/run/weir.sock' } as WeirThrottlerStorageOptions
   expect(() => new WeirThrottlerStorage(options)).toThrow('missing option "onFailure"')
 })
+
+test('throttlers with one name and different times count alone', async () => {
+  const { hit, pass } = await startStorage()
+  for (let totalHits = 1; totalHits <= 5; totalHits++) {
+    expect(await hit({ ttlMs: 1_000, limit: 2, blockMs: 1_000 })).toMatchObject({ totalHits: 1 })
+    expect(await hit({ limit: 5 })).toMatchObject({ totalHits, isBlocked: false })
+    pass(2_000)
+  }
+  expect(await hit({ limit: 5 })).toMatchObject({ isBlocked: true })
+})

@@ -5,6 +5,7 @@ import {
   type RateLimiterWeirOptions,
 } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
 import { openClient, startScripted, startServers } from '../../support/http/test-servers.ts'
+import { NO_IDS, ObjectId } from '../client/sample-ids.ts'
 import { RULES } from './documented-rules.ts'
 import { recordWarnings } from './warnings.ts'
 
@@ -103,6 +104,7 @@ test('if the limiter fails, insuranceLimiter or onFailure decides', async () => 
 test.each([
   [{ storeClient: {} }, 'missing option "url"'],
   [{ client: {}, customIncrTtlLuaScript: '' }, 'unknown option "customIncrTtlLuaScript"'],
+  [{ client: {}, blockduration: 5 }, 'did you mean "blockDuration"'],
   [{ client: {}, prefix: 'a' }, 'use "keyPrefix"'],
   [{ client: {}, points: 2 ** 32 }, 'count in a larger unit'],
 ])('the options %o are an error', (options, message) => {
@@ -111,17 +113,15 @@ test.each([
   )
 })
 
-test('ignores the options that Redis ignores, and warns of a misspelt one', async () => {
-  const warnings = recordWarnings()
+test('ignores the options that Redis ignores', async () => {
   const { url } = await startServers({ rules: RULES })
-  const ignored = { errorMessage: 'Slow down', clearExpiredByTimeout: true, deadlineMS: 5 }
+  const ignored = { errorMessage: 'Slow down', clearExpiredByTimeout: true }
   const client = openClient(url)
   for (const source of [{ url, deadlineMs: 10_000 }, { client }, { storeClient: client }]) {
     const limiter = new RateLimiterWeir({ points: 3, duration: 60, ...source, ...ignored })
-    await limiter.consume('ann')
+    expect(await limiter.consume('ann')).toBeInstanceOf(RateLimiterRes)
     await limiter.close()
   }
-  expect(warnings).toEqual([expect.stringContaining('did you mean "deadlineMs"')])
 })
 
 test('a negative count is set as 0, with a warning', async () => {
@@ -130,4 +130,23 @@ test('a negative count is set as 0, with a warning', async () => {
   await limiter.set('ann', -5, 3_600)
   expect(await limiter.get('ann')).toMatchObject({ consumedPoints: 0 })
   expect(warnings).toEqual([expect.stringContaining('negative')])
+})
+
+test.each([
+  [{}, {}],
+  [{}, { points: 100 }],
+  [{ keyPrefix: 'login' }, { keyPrefix: 'login', duration: 3_600 }],
+])('limiters with the options %o and %o stop the start', async (one, other) => {
+  const client = openClient((await startServers({ rules: RULES })).url)
+  new RateLimiterWeir({ client, ...LIMIT, ...one })
+  expect(() => new RateLimiterWeir({ client, ...LIMIT, ...other })).toThrow('its own "keyPrefix"')
+})
+
+test('an id counts as its text, and other keys are errors', async () => {
+  const { limiter } = await start()
+  await limiter.consume(new ObjectId('7') as never)
+  expect(await limiter.consume(7n as never)).toMatchObject({ consumedPoints: 2 })
+  for (const key of [undefined, Promise.resolve('a'), ...NO_IDS]) {
+    await expect(limiter.consume(key as never)).rejects.toThrow('invalid_key')
+  }
 })

@@ -1,5 +1,5 @@
 import { invalidAnswer, isObject, type ResponseHeaders } from '../answer.ts'
-import { ForeignResponse, LimiterFailure, parseRetryAfterMs } from '../failure.ts'
+import { ForeignResponse, isRuleFailure, LimiterFailure, parseRetryAfterMs } from '../failure.ts'
 import { PRIORITIES, PRIORITY_HEADER } from '../priority.ts'
 import { WeirRequestError } from '../request-error.ts'
 
@@ -34,6 +34,9 @@ const ACCESS_CODES: ReadonlySet<string> = new Set(['unauthorized', 'read_only_to
 /** Every node has these paths. */
 const CHECK_PATHS: ReadonlySet<string> = new Set(['/v1/check', '/v1/reserve'])
 
+const TOKEN_REFUSED =
+  'the node refuses the access token of this client, or it has none: set the variable WEIR_TOKEN, or the option "token"'
+
 export function toOutcome({ status, headers, text }: ResponseMessage, path: string): Outcome {
   const body = parseJson(text)
   if (status < 200 || status >= 300) return problemOutcome(status, headers, body, path)
@@ -52,13 +55,13 @@ export function problemOutcome(
   const isProblem = hasDetail && isCodeOfNode(code, status, path)
   const Failure = isProblem ? LimiterFailure : ForeignResponse
   const message = isProblem ? detail : `status ${status}${hasDetail ? `, "${detail}"` : ''}`
+  if (isProblem && isRuleFailure(code)) return new Failure(message, { code, mayBeCounted: false })
   if (status === 503) {
     const retryAfter = headers['retry-after']
     const field = typeof retryAfter === 'string' ? retryAfter : retryAfter?.[0]
     const retryAfterMs = parseRetryAfterMs(field, Date.now())
-    const isRuleMissing = code === 'rule_not_loaded'
     return new Failure(message, {
-      code: isRuleMissing ? code : 'unavailable',
+      code: 'unavailable',
       // A node that answers with such a status has counted nothing, and sends a code. Without a
       // code the status is from a proxy, which may have lost the response of a node.
       mayBeCounted: !isProblem,
@@ -67,7 +70,7 @@ export function problemOutcome(
     })
   }
   if (isProblem && status >= 400 && !isTransient(status)) {
-    return new WeirRequestError(code, message, status)
+    return new WeirRequestError(code, status === 401 ? TOKEN_REFUSED : message, status)
   }
   return new Failure(message, {
     code: isTransient(status) ? 'server_error' : 'bad_answer',

@@ -1,4 +1,4 @@
-import { LimiterFailure } from '../failure.ts'
+import { isRuleFailure, LimiterFailure } from '../failure.ts'
 import type { Endpoint } from '../http/endpoint.ts'
 import type { RequestPool, SendReport } from '../http/request-pool.ts'
 import { LimiterCircuit } from './circuit-breaker.ts'
@@ -39,7 +39,7 @@ export class Upstream {
   recordResult(result: unknown): void {
     if (result instanceof LimiterFailure && result.isLocal) return
     // A node that lacks one rule still answers checks of the others.
-    if (result instanceof LimiterFailure && result.code !== 'rule_not_loaded') {
+    if (result instanceof LimiterFailure && !isRuleFailure(result.code)) {
       this.refusesReports = false
       const { retryAfterMs, rejectedPriority } = result
       if (rejectedPriority === undefined) {

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http'
+import type { Ending } from '../../guard/used-tokens.ts'
 
 /** The response of Node, for HTTP/1 or HTTP/2. Only the latter has a `stream`. */
 export type RawResponse = ServerResponse & {
@@ -9,11 +10,8 @@ export type RawResponse = ServerResponse & {
 export interface OutcomeListener {
   /** The response has begun, or the client has left before that. Called once. */
   onBegun?(): void
-  /**
-   * The handler has ended. `isAnswered` is false if the client has left before the response began.
-   * Called again if a handler that only seemed to have ended writes more.
-   */
-  onEnded?(isAnswered: boolean): void
+  /** The handler has ended. Called again if a handler that only seemed to have ended writes more. */
+  onEnded?(ending: Ending): void
 }
 
 // When its client has left, a handler may stop without ending the response. It has ended when it has
@@ -46,6 +44,7 @@ export class ResponseWatch {
   #hasBegun = false
   #isAnswered = false
   #isClosed = false
+  #isCut = false
   #hasEnded = false
   /** Only Fastify shows the promise of a handler. */
   #handler: 'unknown' | 'running' | 'returned' = 'unknown'
@@ -69,6 +68,7 @@ export class ResponseWatch {
     afterCall(response, 'write', () => this.#onOutput())
     afterCall(response, 'end', () => {
       this.#onOutput()
+      this.#isCut ||= !this.#hasEnded && hasClientLeft(response)
       this.#end()
     })
     // Once the client has left, Node and the frameworks call it, too.
@@ -102,6 +102,7 @@ export class ResponseWatch {
     }
     if (!this.#hasBegun) this.#notifyBegun()
     this.#isClosed = true
+    this.#isCut ||= !this.#hasEnded
     this.#awaitSilence()
   }
 
@@ -126,7 +127,8 @@ export class ResponseWatch {
   }
 
   #notifyEnded(): void {
-    for (const listener of this.#listeners) listener.onEnded?.(this.#isAnswered)
+    const ending = { isAnswered: this.#isAnswered, isCut: this.#isCut }
+    for (const listener of this.#listeners) listener.onEnded?.(ending)
   }
 }
 

@@ -65,10 +65,10 @@ test('onFailure answers if all nodes fail, and later without asking them', async
 })
 
 test('an error of the caller is not sent to another node', async () => {
-  const body = { code: 'unknown_rule', detail: 'rule "a" is not defined' }
+  const body = { code: 'invalid_cost', detail: 'the cost is too high' }
   const wrong = await startScripted(() => ({ status: 400, body }))
   const other = await startScripted(decide)
-  await expect(openClient([wrong.url, other.url]).check(CHECK)).rejects.toThrow('unknown_rule')
+  await expect(openClient([wrong.url, other.url]).check(CHECK)).rejects.toThrow('invalid_cost')
   expect(other.asked).toEqual([])
 })
 

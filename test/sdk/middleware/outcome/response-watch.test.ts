@@ -78,7 +78,7 @@ test('a stream that only pauses pays for all its tokens, and returns its permit 
   response.write('text')
   leave()
   await pass(SILENCE_MS)
-  expect([await taken('jobs'), await taken('tokens')]).toEqual([1, 20])
+  expect([await taken('jobs'), await taken('tokens')]).toEqual([1, 1_000])
   used = 9_000
   response.end()
   expect([await taken('jobs'), await taken('tokens')]).toEqual([1, 9_000])

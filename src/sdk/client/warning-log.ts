@@ -1,4 +1,6 @@
 const MINUTE_MS = 60_000
+/** Topics can come from requests. Further ones count as one. */
+const TOPICS_MAX = 100
 
 /** Reports problems to the developers of the app. Each topic is reported once, or once a minute. */
 export class WarningLog {
@@ -18,6 +20,10 @@ export class WarningLog {
   }
 
   #warn(text: string, topic: string, pauseMs: number): void {
+    if (this.#nextMs.size >= TOPICS_MAX && topic !== '' && !this.#nextMs.has(topic)) {
+      this.everyMinute(text, '')
+      return
+    }
     const nowMs = performance.now()
     if (nowMs < (this.#nextMs.get(topic) ?? 0)) return
     this.#nextMs.set(topic, nowMs + pauseMs)
