@@ -128,7 +128,8 @@ const SETTINGS: readonly (readonly [string, Ports, Ports])[] = [
 /** These values have no effect on listeners or on the policy. A new value belongs here or above. */
 const WITHOUT_PORTS = `image replicas checkRules secretName envFrom volumes volumeMounts autoscaling
   persistence resources pod podSecurityContext securityContext startupProbe readinessProbe
-  podDisruptionBudget commonLabels commonAnnotations podLabels podAnnotations fullnameOverride`
+  podDisruptionBudget commonLabels commonAnnotations podLabels podAnnotations fullnameOverride
+  openAccess`
 
 function sidecarWith(values: string): RenderedChart {
   return renderApplication(

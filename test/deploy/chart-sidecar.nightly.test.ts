@@ -95,6 +95,7 @@ async function startLoneSidecar(host = '127.0.0.1') {
   const env = {
     WEIR_RULES: join(CHART, 'files/rules.yaml'),
     WEIR_LISTEN: WEIR_LISTEN?.replace('127.0.0.1', host),
+    WEIR_OPEN_ACCESS: `${host !== '127.0.0.1'}`,
     WEIR_ADMIN: '127.0.0.1:0',
     WEIR_PEER_LISTEN: '127.0.0.1:0',
     WEIR_RLS_METRICS,

@@ -1,12 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { TokenBucket } from '../../../src/protocols/envoy/quota-protocol.ts'
 import { envoyPackage } from '../../support/envoy/envoy.ts'
 import { bucketOf } from '../../support/envoy/quotas/quota-client.ts'
 import { QuotaEnvoy } from '../../support/envoy/quotas/quota-envoy.ts'
 import { RecordingQuotas } from '../../support/envoy/quotas/recording-quotas.ts'
 import { startRateLimitServer } from '../../support/envoy/rate-limit-servers.ts'
-import { temporaryFolder } from '../../support/temporary-folder.ts'
+import { PATIENCE_MS } from '../../support/patience.ts'
+import { clusterOfTest } from '../../support/processes/test-clusters.ts'
+import { folderOfTest, temporaryFolder } from '../../support/temporary-folder.ts'
 
 // Envoy confirms no assignment and has its own clock, so these tests wait for fixed times.
 const DELIVERY_MS = 200
@@ -55,6 +57,24 @@ async function newUser(user: string, through = envoy) {
     },
   }
 }
+
+test('the recipe sends the access token of its variable', async () => {
+  const token = 'a'.repeat(32)
+  const rules = `version: 1
+rules:
+  - name: per-user
+    match: { domain: shop, descriptor: { user: "*" } }
+    key: "{descriptor.user}"
+    limits: [{ rate: 2/m }]`
+  const access = ['--data-token-file', folderOfTest().write('data.token', token)]
+  const cluster = await clusterOfTest(1, rules, ['--rls', '127.0.0.1:0', ...access])
+  vi.stubEnv('WEIR_TOKEN', token)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const own = await QuotaEnvoy.start(folder, { nodes: [cluster.named('n1').rls ?? ''] })
+  onTestFinished(() => own.kill())
+  // Without an assignment, Envoy admits all requests.
+  await expect.poll(() => own.admitted('ada'), { timeout: PATIENCE_MS }).toBe(0)
+})
 
 describe('the recipe encodes what is not UTF-8, and', () => {
   // `fetch` sends each character as one byte.
