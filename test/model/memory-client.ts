@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http'
 import { setImmediate as afterOtherEvents } from 'node:timers/promises'
-
 import { vi } from 'vitest'
 import { type Random, seededRandom } from '../../cluster/random.ts'
+import { isBlock } from '../../src/control/managed/blocks.ts'
 import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { buildDataServer } from '../../src/protocols/http/data-server.ts'
 import { parseRulesValue } from '../../src/rules/loading/load.ts'
@@ -147,13 +147,17 @@ export class MemoryClient implements Client {
   async setLimits(subject: Subject, limits: readonly Limit[] | undefined): Promise<boolean> {
     const options = { author: '' }
     this.#editor ??= new LimitEditor(memoryLimits(this.#node))
+    const editor = this.#editor
+    const remove = () => editor.remove(this.#limitsId, options)
     if (limits === undefined) {
-      await this.#editor.remove(this.#limitsId, options)
+      // A block may cover other limits.
+      while (editor.get(this.#limitsId) !== undefined) await remove()
       return true
     }
-    const edited = await this.#editor.set({ ...subject, limits }, options)
+    const edited = await editor.set({ ...subject, limits }, options)
     if (edited.type === 'refused') throw new Error(edited.detail)
     this.#limitsId = edited.limit?.id ?? ''
+    if (isBlock(edited.limit?.limits) && !isBlock(limits)) await remove()
     return true
   }
 

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { isBlock } from '../../src/control/managed/blocks.ts'
 import type { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import type { Client, EnvoyReply, EnvoyRequest, Reply, Subject } from './client.ts'
 import type { Limit } from './limit.ts'
@@ -23,7 +24,7 @@ const ENVOY_DEADLINE_MS = 120_000
 /** What is set for the key at run time. */
 interface Listed {
   readonly id: string
-  readonly limits: readonly { readonly version: string }[]
+  readonly limits: readonly { readonly version: string; readonly limits: unknown }[]
 }
 
 /** Asks real nodes, by HTTP and by Envoy's gRPC. */
@@ -94,11 +95,17 @@ export class NetworkClient implements Client {
     node: number,
   ): Promise<boolean> {
     const { admin } = this.#node(node)
-    if (limits === undefined) {
-      const { id } = await listed(admin, subject)
-      await send(`${admin}/api/v1/rate-limits/${id}?wait=all`, 'DELETE')
-    } else {
+    if (limits !== undefined)
       await send(`${admin}/api/v1/rate-limits?wait=all`, 'POST', { ...subject, limits })
+    // A block stays until it is removed, and may cover other limits.
+    for (;;) {
+      const {
+        id,
+        limits: [present],
+      } = await listed(admin, subject)
+      const isCovered = limits === undefined || (isBlock(present?.limits) && !isBlock(limits))
+      if (present === undefined || !isCovered) break
+      await send(`${admin}/api/v1/rate-limits/${id}?wait=all`, 'DELETE')
     }
     // Members that seem dead do not count as missing, so each node is asked.
     const versions = this.#nodes.map(async (other) => {

@@ -49,7 +49,7 @@ function createRow(limit: LimitView, changes: LimitChanges) {
   const note: Child[] = [dateAndTime(changed)]
   if (author !== '') note.push(' by ', isolated(author))
   if (expires !== undefined) note.push(` · until ${dateAndTime(expires)}`)
-  if (limit.afterwards) note.push(`, then ${laterText(limit.afterwards)}`)
+  if (limit.afterwards) note.push(` · then ${laterText(limit.afterwards)}`)
   if (reason !== '') note.push(' · ', isolated(reason))
   const root = element(
     'li',
@@ -57,21 +57,11 @@ function createRow(limit: LimitView, changes: LimitChanges) {
     isolated(key ?? 'all keys', { class: 'key' }),
     element('span', { class: 'rule' }, target),
     element('strong', {}, limitsText(limits)),
-    limit.afterwards === undefined ? remove : endButton(limit, changes),
+    remove,
     element('p', { class: 'note' }, ...note),
     ...(problem === undefined
       ? []
       : [element('p', { class: 'bad' }, 'Warning: ', isolated(problem))]),
   )
   return { root, update: () => undefined }
-}
-
-/** Returns to the interrupted limits, which a removal would also remove. */
-function endButton({ rule, key, key_hash, afterwards = [] }: LimitView, changes: LimitChanges) {
-  const [next, ...later] = afterwards
-  const body = { rule, key, key_hash, ...next, afterwards: later }
-  const button = element('button', { type: 'button', class: 'write last' }, 'End now')
-  button.setAttribute('aria-label', `End now for ${printable(key ?? key_hash ?? '')}`)
-  button.addEventListener('click', () => void changes.make({ path: 'rate-limits', body }))
-  return button
 }

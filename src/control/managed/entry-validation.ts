@@ -11,7 +11,7 @@ import type { LimitSet } from '../../rules/definition.ts'
 import { findMatchErrors } from '../../rules/validation/match-errors.ts'
 import { validateRules } from '../../rules/validation/validate.ts'
 import { applyChanges, shapeOf, withoutOverrides } from './effective-rules.ts'
-import { findLaterShapeError, interrupting, withoutLater } from './later-limits.ts'
+import { combined, findLaterShapeError, withoutLater } from './later-limits.ts'
 import {
   type FileShape,
   type HashedKeyEntry,
@@ -90,17 +90,18 @@ export function validateEntries(
   }
   const validChanges = validateChanges(entriesAt(changes) as LimitEntry[], limits)
   for (const [at, result] of validChanges.entries()) results[changes[at] as number] = result
-  return results.map((result) => withLaterLimits(result, limits))
+  return results
 }
 
-/** Limits with an expiry keep those that they interrupt, unless they say what applies afterwards. */
-function withLaterLimits(result: ValidatedEntry, limits: ManagedLimits): ValidatedEntry {
-  if (result.type === 'invalid') return result
-  const { id, entry } = result
-  if (!isOfOneKey(entry) || entry.expires === undefined) return result
-  const present = entry.afterwards ? undefined : limits.presentEntry(limits.store.get(id)?.value)
+/** What to store for a valid entry, in place of the `stored` value: see `combined`. */
+export function entryToStore(
+  entry: LimitEntry,
+  stored: string | null | undefined,
+  limits: ManagedLimits,
+): LimitEntry {
+  const present = isOfOneKey(entry) ? limits.presentEntry(stored) : undefined
   const isInForce = present !== undefined && isOfOneKey(present) && !limits.isExpired(present)
-  return isInForce ? { ...result, entry: interrupting(present, entry) } : result
+  return isInForce && isOfOneKey(entry) ? combined(present, entry, limits.nowMs()) : entry
 }
 
 function findLaterErrors(

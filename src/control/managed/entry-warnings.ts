@@ -4,16 +4,6 @@ import { shapeOf } from './effective-rules.ts'
 import type { LimitEntry } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
 import { mergeRules } from './merged-rules.ts'
-import type { LimitView } from './views/limit-view.ts'
-import { laterText } from './views/limits-text.ts'
-
-/** An operator who lifts a block early may not know that it has interrupted other limits. */
-export function findRemovalWarnings({ afterwards }: Partial<LimitView> = {}): readonly string[] {
-  if (afterwards === undefined) return []
-  return [
-    `this also removes the limits for afterwards, ${laterText(afterwards)}: to keep them, set them again`,
-  ]
-}
 
 /** The warnings that a rules file with this valid entry would get for its pairs of features. */
 export function findEntryWarnings(limits: ManagedLimits, entry: LimitEntry): readonly string[] {

@@ -1,5 +1,6 @@
 import { errorAt, type UnlocatedError } from '../../base/documents/diagnostic.ts'
 import { parseExpiry } from '../../rules/values/timestamp.ts'
+import { isBlock } from './blocks.ts'
 import {
   type HashedKeyEntry,
   isOfOneKey,
@@ -9,8 +10,8 @@ import {
 } from './limit-entry.ts'
 
 /**
- * Limits with an expiry interrupt those that the key had. The entry keeps these in `afterwards`, so they
- * return without a further write, also on new nodes and from a backup.
+ * Blocks, and limits with an expiry, cover those that the key had. The entry keeps these in `afterwards`, so
+ * they return without a further write, also on new nodes and from a backup.
  */
 
 type OfOneKey = KeyEntry | HashedKeyEntry
@@ -37,18 +38,61 @@ export function entryAt(entry: LimitEntry, nowMs: number): LimitEntry {
 }
 
 /**
- * Adds the limits of `present` that outlast those of `entry`, and keeps the billing day. If `entry` repeats
- * the present limits, it only changes when they end: so a block can be shortened.
+ * The entry that a key has after `entry` is set. `present`: the one in force.
+ *
+ * - A block covers all limits, because it can be removed before any of them ends. It replaces another block.
+ * - Other limits leave a block as it is, and change what it covers.
  */
-export function interrupting(present: OfOneKey, entry: OfOneKey): OfOneKey {
-  const { limits, expires, billing_day, afterwards: later = [] } = present
-  const day = billing_day !== undefined && { billing_day }
-  const isSame = JSON.stringify(limits) === JSON.stringify(entry.limits)
-  const first = isSame ? [] : [{ limits, ...(expires !== undefined && { expires }), ...day }]
-  const afterwards = [...first, ...later]
+export function combined(present: OfOneKey, entry: OfOneKey, nowMs: number): OfOneKey {
+  const covered = isBlock(present.limits) ? uncovered(present, nowMs) : present
+  if (isBlock(entry.limits)) {
+    return entry.afterwards ? entry : covering(entry, covered ? layersOf(covered) : [], present)
+  }
+  const below = covered === undefined ? entry : interrupting(covered, entry)
+  if (covered === present) return below
+  // Under `limitKeys: hash`, only the new entry has the text of the key.
+  const { expires: _expires, billing_day: _day, afterwards: _later, ...subject } = entry
+  const block = { ...subject, ...(layersOf(present)[0] as LaterLimits) }
+  return covering({ ...block, ...billingDayOf(below) }, layersOf(below), present)
+}
+
+/** What applies if the first limits of an entry end now. Undefined: the rules file. */
+export function uncovered(entry: OfOneKey, nowMs: number): OfOneKey | undefined {
+  const next = nextEntry(entry)
+  return next === undefined || nowMs < expiryMsOf(next) ? next : uncovered(next, nowMs)
+}
+
+/**
+ * Limits with an expiry keep those of `present` that outlast them, unless they say what applies afterwards.
+ * If `entry` repeats the present limits, it only changes when they end.
+ */
+function interrupting(present: OfOneKey, entry: OfOneKey): OfOneKey {
+  if (entry.expires === undefined) return withoutLater(entry)
+  if (entry.afterwards !== undefined) return entry
+  const isSame = JSON.stringify(present.limits) === JSON.stringify(entry.limits)
+  const later = layersOf(present)
+    .slice(isSame ? 1 : 0)
     .filter((one) => expiryMsOf(one) > expiryMsOf(entry))
-    .slice(-LATER_LIMITS_MAX)
-  return { ...day, ...entry, ...(afterwards.length > 0 && { afterwards }) }
+  return covering(entry, later, present)
+}
+
+/** Without a billing day of its own, `entry` keeps that of `present`. */
+function covering(entry: OfOneKey, later: readonly LaterLimits[], present: OfOneKey): OfOneKey {
+  const afterwards = later.slice(-LATER_LIMITS_MAX)
+  return { ...billingDayOf(present), ...entry, ...(afterwards.length > 0 && { afterwards }) }
+}
+
+/** The first limits of an entry, and all later ones. */
+function layersOf(entry: OfOneKey): readonly LaterLimits[] {
+  const { limits, expires, afterwards = [] } = entry
+  return [
+    { limits, ...(expires !== undefined && { expires }), ...billingDayOf(entry) },
+    ...afterwards,
+  ]
+}
+
+function billingDayOf({ billing_day }: OfOneKey): Pick<LaterLimits, 'billing_day'> {
+  return billing_day === undefined ? {} : { billing_day }
 }
 
 export function withoutLater<Entry extends OfOneKey>(entry: Entry): Entry {

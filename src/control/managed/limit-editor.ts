@@ -7,10 +7,12 @@ import {
 import type { LimitSet } from '../../rules/definition.ts'
 import { foldSelector } from '../../rules/matching/selector.ts'
 import type { Acknowledgement, WriteOptions } from '../store/entry-store.ts'
-import { type ValidatedEntry, validateEntries } from './entry-validation.ts'
-import { findEntryWarnings, findRemovalWarnings } from './entry-warnings.ts'
+import { entryToStore, type ValidatedEntry, validateEntries } from './entry-validation.ts'
+import { findEntryWarnings } from './entry-warnings.ts'
+import { uncovered } from './later-limits.ts'
 import {
   describeTarget,
+  isOfOneKey,
   type LimitEntry,
   parseEntry,
   propertiesOf,
@@ -59,8 +61,10 @@ type ValidEntry = Extract<ValidatedEntry, { readonly type: 'valid' }>
 /** What to store. Without an entry, the limits are removed. */
 interface NewLimits {
   readonly type: 'valid'
-  readonly entry?: LimitEntry
+  readonly entry?: LimitEntry | undefined
   readonly keyLimits?: LimitSet
+  /** Whether the entry leaves nothing of the present one. Default: see `entryToStore`. */
+  readonly replacesAll?: boolean
 }
 
 const removal = (): NewLimits => ({ type: 'valid' })
@@ -84,7 +88,16 @@ export class LimitEditor {
   }
 
   /** Sets the limits in `input`. `id`: the entry that it must be about. */
-  async set(input: unknown, options: EditOptions, id?: string): Promise<Edited | RefusedEdit> {
+  set(input: unknown, options: EditOptions, id?: string): Promise<Edited | RefusedEdit> {
+    return this.#set(input, options, id, false)
+  }
+
+  async #set(
+    input: unknown,
+    options: EditOptions,
+    id: string | undefined,
+    replacesAll: boolean,
+  ): Promise<Edited | RefusedEdit> {
     const { reason, value, errors } = readInput(input)
     const complete = id === undefined ? value : withTarget(value, this.targetOf(id))
     const valid = this.#validate(complete, errors)
@@ -96,7 +109,9 @@ export class LimitEditor {
     const version = this.get(valid.id)?.version
     // Limits of a rule that was defined at run time include its other properties.
     const entry = () => {
-      return this.get(valid.id)?.version === version ? valid : this.#validate(complete, errors)
+      const isSame = this.get(valid.id)?.version === version
+      const result = isSame ? valid : this.#validate(complete, errors)
+      return result.type === 'valid' ? { ...result, replacesAll } : result
     }
     return this.#write(valid.id, entry, { ...options, reason: options.reason ?? reason ?? '' })
   }
@@ -107,8 +122,15 @@ export class LimitEditor {
     return invalidLimits([...errors, ...(result.type === 'invalid' ? result.errors : [])])
   }
 
+  /** Ends the limits that apply now. Those that they have covered apply again. */
   remove(id: string, options: EditOptions): Promise<Edited | RefusedEdit> | RefusedEdit {
-    return this.get(id) === undefined ? notFound(id) : this.#write(id, removal, options)
+    const limits = this.#limits
+    const rest = (): NewLimits => {
+      const present = limits.presentEntry(limits.store.get(id)?.value)
+      const entry = present && isOfOneKey(present) ? uncovered(present, limits.nowMs()) : undefined
+      return { type: 'valid', entry, replacesAll: true }
+    }
+    return this.get(id) === undefined ? notFound(id) : this.#write(id, rest, options)
   }
 
   /** Restores what the last change has replaced. Undoing twice restores the last change. */
@@ -136,11 +158,8 @@ export class LimitEditor {
       },
     }
     const value = former?.value ?? null
-    if (value !== null) {
-      const entry = parseEntry(value) ?? (JSON.parse(value) as object)
-      // Without `afterwards`, the undone limits would return when the former ones expire.
-      return this.set('expires' in entry ? { afterwards: [], ...entry } : entry, about)
-    }
+    if (value !== null)
+      return this.#set(parseEntry(value) ?? JSON.parse(value), about, undefined, true)
     return last.value === null ? notFound(id) : this.#write(id, removal, about)
   }
 
@@ -171,7 +190,7 @@ export class LimitEditor {
   /** Returns undefined if an import or another node has changed the limits meanwhile. */
   async #writeOnce(
     id: string,
-    { entry }: NewLimits,
+    { entry: given, replacesAll }: NewLimits,
     { author, reason = '', isDryRun = false, accepts, batch, ...options }: EditOptions,
   ): Promise<Edited | RefusedEdit | undefined> {
     const { store } = this.#limits
@@ -184,11 +203,12 @@ export class LimitEditor {
           : `${current.author || 'somebody'} changed these limits at ${current.changed}: read them again`
       return { type: 'refused', code: 'limit_changed', detail }
     }
+    const entry =
+      given && !replacesAll ? entryToStore(given, store.get(id)?.value, this.#limits) : given
     const isNew = current === undefined
     const target = entry === undefined ? this.targetOf(id) : targetOf(entry)
     const changes = target === undefined ? [] : describeChange(this.#limits, id, target, entry)
-    const warnings =
-      entry === undefined ? findRemovalWarnings(current) : findEntryWarnings(this.#limits, entry)
+    const warnings = given === undefined ? [] : findEntryWarnings(this.#limits, given)
     const effects = { isNew, changes, ...(warnings.length > 0 && { warnings }) }
     if (isDryRun) return { type: 'edited', limit: undefined, ...effects }
     const value = entry === undefined ? null : this.#limits.valueOf(id, entry)

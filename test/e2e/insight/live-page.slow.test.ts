@@ -180,8 +180,8 @@ test('a block that is ended early returns to the limits that it has interrupted'
   const node = cluster.named('n1')
   const bob = { rule: 'slow', key: 'bob' }
   await changeLimit(node, 'POST', '', { ...bob, limits: [{ rate: '50/year' }] })
-  await changeLimit(node, 'POST', '', { ...bob, limits: [{ rate: '0/s' }], expires: '2099-12-31' })
+  await changeLimit(node, 'POST', '', { ...bob, limits: [{ rate: '0/s' }] })
   const { page } = await openPage(browser, node.admin)
-  await page.getByRole('button', { name: 'End now for bob' }).click()
+  await page.getByRole('button', { name: 'Remove the limits of bob' }).click()
   await expect.poll(() => limitsOf([node], 'bob')).toEqual([50])
 })

@@ -12,7 +12,7 @@ import { PageShell } from '../../support/manual/page-shell.ts'
 
 const PAGE = 'docs/tasks/support.md'
 const BLOCK = example(PAGE, 'sh', 'unpaid')
-const UNBLOCK = example(PAGE, 'sh', '--until 1s')
+const UNBLOCK = example(PAGE, 'sh', 'limits rm')
 
 const descriptorOf = (plan: string) => (name: string) => (name === 'plan' ? plan : '2026-01-31')
 const skipSeconds = (seconds: number) => vi.setSystemTime(Date.now() + 1_000 * seconds)
@@ -107,7 +107,6 @@ test('the invoice of a suspended customer includes prepaid credits, whose rest i
   const written = readFileSync(join(shell.files.folder, 'invoices.csv'), 'utf8')
   expect(written.trim().split(/\r?\n/)).toEqual(example(PAGE, 'csv', 'key,tier').trim().split('\n'))
   await shell.run(UNBLOCK)
-  skipSeconds(2)
   await shell.run(example(PAGE, 'sh', 'payment-81'))
   await shell.run(example(PAGE, 'sh', 'balance-'))
   expect(await use(1_400)).toBe(1_300)

@@ -43,14 +43,14 @@ function limitsAt(node: RealNode): Promise<unknown[]> {
   )
 }
 
-test('a rollback lifts no block, and keeps the limits that it interrupts', async ({ skip }) => {
+test('a rollback lifts no block, and keeps the limits that it covers', async ({ skip }) => {
   const missing = releaseMissing()
   skip(missing !== undefined, missing)
   const program = releasedCommand()
   const cluster = await emptyCluster(RULES)
   const current = await cluster.launch('n1', [], cluster.dataFlags('n1'))
   await changeAll(current, 'set', '--limits', '50/d')
-  await changeAll(current, 'block', '--until', '2h')
+  await changeAll(current, 'block')
   const backup = join(cluster.folder, 'backup')
   expect(await outputOf('backup', backup, '--admin', current.admin)).toContain('ok')
 

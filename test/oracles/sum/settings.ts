@@ -52,7 +52,11 @@ export function edited(
   }
   if (limit === undefined && ownLimitIn(source, edit.key, settings) === undefined) return undefined
   const ofKeys = new Map(source.ofKeys)
-  if (limit === undefined) ofKeys.delete(edit.key)
+  const own = ofKeys.get(edit.key)
+  const covered = own?.expiry === settings.expiries ? own.afterwards : undefined
+  if (limit === undefined && covered !== undefined)
+    ofKeys.set(edit.key, { limit: covered, expiry: undefined })
+  else if (limit === undefined) ofKeys.delete(edit.key)
   else if (!edit.expires) ofKeys.set(edit.key, { limit, expiry: undefined })
   else {
     const afterwards = where === 'file' ? undefined : interruptedBy(limit, edit.key, settings)

@@ -103,7 +103,7 @@ export class Operator {
     if (what === 'key') {
       const error = await this.#set(key, limits, 0)
       await this.#cluster.pause(SUSPENSION_MS)
-      return error ?? this.#set(key, ofKey, 0)
+      return error ?? this.#set(key, as === 'blocked' ? undefined : ofKey, 0)
     }
     const off = { ...file, properties: { ...file.properties, mode: 'off' as 'shadow' } }
     const suspended = as === 'off' ? off : { ...file, limits: { free: limits, pro: limits } }

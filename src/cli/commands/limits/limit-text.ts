@@ -17,7 +17,7 @@ export function rowOf(limit: LimitView): string[] {
     key ?? (target === undefined ? '(unknown)' : '*'),
     // A removal has the properties of what it removed.
     removed ? '-' : limitsText(limits) + regionsText(limit) + billingText(limit),
-    removed || expires === undefined ? '-' : expires + later,
+    removed || !(expires || later) ? '-' : (expires ?? 'its removal') + later,
     changed || '-',
     origin === 'file' ? 'rules file' : author || '-',
     notes.join('; ') || '-',

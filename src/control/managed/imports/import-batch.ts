@@ -1,10 +1,10 @@
 import { errorAt, type UnlocatedError } from '../../../base/documents/diagnostic.ts'
 import type { ChangeDescription, EntryChange } from '../../store/entry-store.ts'
-import { validateEntries } from '../entry-validation.ts'
+import { entryToStore, validateEntries } from '../entry-validation.ts'
 import { findEntryWarnings } from '../entry-warnings.ts'
 import type { FileItem } from '../files/limit-file.ts'
 import { type EditOptions, LimitEditor, readInput } from '../limit-editor.ts'
-import { type KeyEntry, targetOf } from '../limit-entry.ts'
+import { type KeyEntry, type LimitEntry, targetOf } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
 import type { SharedTables } from '../shared-tables.ts'
 import { findKeyWarning } from '../views/limit-view.ts'
@@ -34,7 +34,11 @@ export interface Batch {
 }
 
 /** The change that a line makes. */
-export interface LineChange extends EntryChange {
+export interface LineChange extends EntryChange, ValidLine {}
+
+interface ValidLine {
+  readonly id: string
+  readonly entry: LimitEntry
   readonly line: number
   readonly reason: string
   readonly isExpired: boolean
@@ -45,7 +49,7 @@ export interface LineChange extends EntryChange {
 export type ImportOptions = Pick<EditOptions, 'author' | 'reason' | 'isDryRun' | 'batch'>
 
 export interface ValidatedLines {
-  readonly valid: readonly LineChange[]
+  readonly valid: readonly ValidLine[]
   readonly invalid: readonly InvalidLine[]
   readonly warned: readonly WarnedLine[]
 }
@@ -67,10 +71,13 @@ export async function storeLines(
   options: ImportOptions,
   writing: Map<string, LineChange>,
 ): Promise<Batch> {
-  // Several notations of one key have the same id. Only the last one is stored.
+  // Several notations of one key have the same id. Only the result of the last one is stored.
   const changes = new Map<string, LineChange>()
   let unchanged = 0
-  for (const change of valid) {
+  for (const line of valid) {
+    const { id, entry } = line
+    const stored = (writing.get(id) ?? limits.store.get(id))?.value
+    const change = { value: limits.valueOf(id, entryToStore(entry, stored, limits)), ...line }
     if (!writing.has(change.id) && isStored(limits, change)) unchanged++
     else {
       writing.set(change.id, change)
@@ -116,7 +123,7 @@ export async function validateLines(
   commonReason: string | undefined,
   tables: SharedTables,
 ): Promise<ValidatedLines> {
-  const valid: LineChange[] = []
+  const valid: ValidLine[] = []
   const invalid: InvalidLine[] = []
   const warned: WarnedLine[] = []
   const readable = items.flatMap(({ line, value, error, warning }) => {
@@ -155,7 +162,7 @@ export async function validateLines(
     if (warnings.length > 0) warned.push({ line, warnings })
     valid.push({
       id,
-      value: limits.valueOf(id, entry),
+      entry,
       line,
       isExpired,
       reason: commonReason ?? reason,

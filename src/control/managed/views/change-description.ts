@@ -7,6 +7,7 @@ import {
 } from '../../../rules/definition.ts'
 import { renderLimits } from '../../../rules/render-limit.ts'
 import { differences } from '../../../rules/rules-diff.ts'
+import { isBlock } from '../blocks.ts'
 import { applyChanges, withoutOverrides } from '../effective-rules.ts'
 import { isOfOneKey, type LimitEntry, type Target } from '../limit-entry.ts'
 import type { ManagedLimits } from '../managed-limits.ts'
@@ -14,6 +15,7 @@ import { findOverride } from './file-limits.ts'
 import { laterText } from './limits-text.ts'
 
 const TIERS_LISTED_MAX = 10
+const STAYS_BLOCKED = 'the key stays blocked: "weir limits rm" ends the block'
 const NOTHING: RulesDefinition = { rules: [], tiers: [], overrides: [] }
 
 /**
@@ -42,11 +44,13 @@ export function describeChange(
     const [change, ...others] = differences(withOverride(before, key), withOverride(after, key))
     const isNew = before === undefined && after !== undefined
     const replaced = isNew ? limitsOfRule(limits, target.name) : ''
-    if (change === undefined) return []
+    const ofKey = entry !== undefined && isOfOneKey(entry) ? entry : undefined
+    const later = ((ofKey?.expires || isBlock(ofKey?.limits)) && ofKey?.afterwards) || []
+    const afterwards = later.length === 0 ? [] : [`afterwards: ${laterText(later)}`]
+    if (change === undefined)
+      return isBlock(ofKey?.limits) && later.length > 0 ? [STAYS_BLOCKED, ...afterwards] : []
     const hasOwnLimits = entry !== undefined && after?.limits !== BLOCKED
     const suspended = hasOwnLimits ? suspendedTiers(limits, target.name) : []
-    const later = (entry && isOfOneKey(entry) && entry.expires && entry.afterwards) || []
-    const afterwards = later.length === 0 ? [] : [`afterwards: ${laterText(later)}`]
     return [`${change}${replaced}`, ...others, ...afterwards, ...suspended]
   }
   // Starts from the stored changes, because the rules in force may not include all of them yet.

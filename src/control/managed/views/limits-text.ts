@@ -1,4 +1,4 @@
-import { CALENDAR_UNITS } from '../../../rules/values/calendar-unit.ts'
+import { isBlock } from '../blocks.ts'
 import type { LimitView } from './limit-view.ts'
 
 /** Names the rule or tier of limits, and the key if they are not for all keys. */
@@ -30,7 +30,6 @@ export function laterText(afterwards: NonNullable<LimitView['afterwards']>): str
 function limitText(limit: unknown): string {
   const { rate, burst, ...others } = limit as Readonly<Record<string, unknown>>
   if (typeof rate !== 'string' || Object.keys(others).length > 0) return JSON.stringify(limit)
-  // A grant can raise `0/month`.
-  if (/^0\//.test(rate) && !CALENDAR_UNITS.some((unit) => rate === `0/${unit}`)) return 'blocked'
+  if (isBlock([limit])) return 'blocked'
   return burst === undefined ? rate : `${rate} burst ${burst}`
 }

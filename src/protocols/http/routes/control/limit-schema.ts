@@ -37,7 +37,7 @@ export const LimitBody = Type.Unsafe<object>({
     },
     afterwards: {
       description:
-        'what applies after `expires`: a list of limits, expires and billing_day; default: the present limits of the key; []: the rules file',
+        'what applies after `expires` or a block: a list of limits, expires and billing_day; default: the present limits of the key; []: the rules file',
     },
     reason: { description: 'why it changes, for the history' },
   },
@@ -117,7 +117,9 @@ const STORED_LIMIT = {
   limits: Type.Optional(Type.Unknown()),
   expires: Type.Optional(Type.String()),
   billing_day: Type.Optional(Type.String()),
-  afterwards: Type.Optional(Type.Unknown({ description: 'the limits that apply after `expires`' })),
+  afterwards: Type.Optional(
+    Type.Unknown({ description: 'the limits that apply after `expires` or a removal' }),
+  ),
   reason: Type.String(),
   author: Type.String({ description: 'the name of the token, or what the request says' }),
   changed: Type.String({ description: 'when it was changed, in UTC' }),

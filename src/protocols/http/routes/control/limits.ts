@@ -87,7 +87,8 @@ export function addLimitRoutes(
   })
 
   addRoute(app, 'DELETE', `${PATH}/:id`, {
-    summary: 'Remove limits: those of the rules file apply again',
+    summary:
+      'End a block or remove limits: those in `afterwards`, or else of the rules file, apply again',
     params: IdParams,
     querystring: EditQuery,
     response: EDITED,
