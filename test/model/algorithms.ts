@@ -72,6 +72,14 @@ function formerDebt({ debt }: Use, limit: Limit, before: number, reading: Readin
   return Math.min(debt.min, Math.max(0, 3 * burst - Math.max(before, burst)))
 }
 
+/** A settlement after the refill time and a second lowers only the counts, from which levels may be derived. */
+function returnsRefilledTokens(use: Use, limit: Limit, log: readonly Use[]): boolean {
+  if (use.reservedId === undefined || use.tokens.min >= 0) return false
+  const { count, periodMs } = rateOf(limit)
+  const reservedMs = log.find(({ id }) => id === use.reservedId)?.atMs.min ?? 0
+  return use.atMs.max - reservedMs > (burstOf(limit) * periodMs) / count + 1_000
+}
+
 const bucket: Algorithm = (limit, log, nowMs, reading) => {
   const { count, periodMs } = rateOf(limit)
   let usage = UNUSED
@@ -84,6 +92,7 @@ const bucket: Algorithm = (limit, log, nowMs, reading) => {
   }
   for (const use of log) {
     drainUntil(use.atMs[reading.time])
+    if (reading.isStrict && returnsRefilledTokens(use, limit, log)) continue
     const isFormer = !appliedTo(use, limit) && use.tokens.max > 0
     // Other use of former limits may fill the whole burst below their debts.
     const apart = isFormer && reading.tokens === 'max' ? Math.min(formerDebts, usage.tokens) : 0

@@ -1,12 +1,13 @@
 import { algorithmOf, ROUNDING } from './algorithms.ts'
 import { usesFor } from './changed-limits.ts'
-import { areSameLimits, burstOf, isPermits, type Limit, rateOf } from './limit.ts'
+import { areSameLimits, burstOf, isPermits, isSameLimit, type Limit, rateOf } from './limit.ts'
 import {
   appliedTo,
   exactly,
   type History,
   least,
   most,
+  type Period,
   type Range,
   READINGS,
   READINGS_WITHOUT_CHANGE,
@@ -69,12 +70,16 @@ export function stateOf(limit: Limit, history: History, cost: number, atMs: Rang
  */
 function asSeenBy(limit: Limit, use: Use, { uses, periods }: History): readonly Use[] {
   if (use.only === undefined) return [use]
-  if (appliedTo(use, limit)) {
+  const hasSameLimits = periods.every(({ fromMs }) => fromMs.min <= use.atMs.min)
+  if (typeof use.only === 'object') {
+    if (hasSameLimits && areSameLimits(use.limits, (periods.at(-1) as Period).limits))
+      return isSameLimit(limit, use.only) ? [use] : []
+  } else if (appliedTo(use, limit)) {
     const isFormer = ({ id, limits }: Use) => id < use.id && !areSameLimits(limits, use.limits)
     const mayReturnFormer = use.tokens.min < 0 && uses.some(isFormer)
     const isChanged = isPermits(limit) === (use.only === 'permits')
     if (!mayReturnFormer) return isChanged ? [use] : []
-    if (isChanged && periods.every(({ fromMs }) => fromMs.min <= use.atMs.min)) return [use]
+    if (isChanged && hasSameLimits) return [use]
   }
   const tokens = { min: Math.min(0, use.tokens.min), max: Math.max(0, use.tokens.max) }
   return [{ ...use, tokens, tokensElsewhere: tokens }]

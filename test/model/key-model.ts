@@ -1,6 +1,6 @@
 import { CounterModel } from './counter-model.ts'
 import { isBlocked, type LimitState } from './expected-answer.ts'
-import { hasPermitsAndOthers, isLeaky, type Limit, smallestBurst } from './limit.ts'
+import { burstOf, hasPermitsAndOthers, isLeaky, type Limit, smallestBurst } from './limit.ts'
 import { BLOCK_MS, type RuleDefinition } from './rules.ts'
 import { exactly, most, type Range } from './usage-log.ts'
 
@@ -105,23 +105,13 @@ export class KeyModel {
     const isCertain = isAtFault && staysFull && blockMs.max === 0
     if (this.rule.drain_on_deny === true) {
       for (const [at, { counter, limits }] of this.#countersOf(state).entries()) {
-        const states = state.counters[at] ?? []
-        // Of the limits of a region and those for all regions, only the kind that refuses is drained.
-        const roomMs = most(states.map((one) => one.retryAfterMs))
-        const isTooSmall = cost > smallestBurst(limits)
-        if (roomMs.max === 0 && !isTooSmall) continue
-        const isRefusing = roomMs.min > 0 || isTooSmall || state.counters.length === 1
-        const remaining = states.map((one) => one.remaining)
-        const min =
-          isCertain && isRefusing && isDrainCertain
-            ? Math.min(...remaining.map(({ min }) => min))
-            : 0
-        counter.take(
-          limits,
-          { min, max: Math.max(...remaining.map(({ max }) => max)) },
-          atMs,
-          false,
-        )
+        for (const { limit, remaining, retryAfterMs } of state.counters[at] ?? []) {
+          if (retryAfterMs.max === 0 && cost <= burstOf(limit)) continue
+          const isRefusing = retryAfterMs.min > 0 || state.limits.length === 1
+          const min = isCertain && isRefusing && isDrainCertain ? remaining.min : 0
+          const only = limits.length > 1 ? limit : undefined
+          counter.take(limits, { min, max: remaining.max }, atMs, false, only)
+        }
       }
     }
     if (this.rule.block !== undefined) {

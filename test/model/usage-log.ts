@@ -41,8 +41,8 @@ export interface Use {
   readonly debt?: Range
   /** Whether tokens were taken although there may have been no room. */
   readonly isForced: boolean
-  /** Which limits of that time it has changed, if they are permits and others. Default: all. */
-  readonly only?: 'permits' | 'others' | undefined
+  /** Which limits of that time it has changed: those of one kind, or one that it has drained. Default: all. */
+  readonly only?: 'permits' | 'others' | Limit | undefined
   /** The use that a settlement corrects. */
   readonly reservedId?: number
   /** The limits that applied at that time. */

@@ -14,7 +14,8 @@ export const ROUNDING = 1e-6
  * - sliding window: the tokens taken in the period that ends now
  *
  * Refunds lower the level, never below 0, and cancel the oldest tokens first. Penalties raise the
- * level, but they are not admissions.
+ * level, but they are not admissions. A node may cancel any permit, so its level is between that of
+ * `meterOf`, which cancels the newest ones, and that of `slicedMeterOf`.
  */
 export interface Meter {
   /** Tokens in use: admitted or charged, and neither refunded nor drained. */
@@ -40,8 +41,9 @@ export function meterOf(policy: LimitPolicy): Meter {
     case 'leaky-bucket':
       return new DrainingMeter(policy)
     case 'sliding-window':
-    case 'concurrency':
       return new SlidingMeter(rate.periodMs)
+    case 'concurrency':
+      return new SlidingMeter(rate.periodMs, 1, 'newest')
     case 'fixed-window':
       return new WindowMeter(
         algorithm.opens === 'aligned' ? alignedWindow(policy) : firstHitWindow(policy),
@@ -246,9 +248,9 @@ class SlidingMeter implements Meter {
   /** The same object as `#used` until there is a penalty. */
   #admitted: SlidingSum
 
-  constructor(periodMs: number, sliceMs = 1) {
+  constructor(periodMs: number, sliceMs = 1, refundsFirst: 'oldest' | 'newest' = 'oldest') {
     this.#sliceMs = sliceMs
-    this.#used = new SlidingSum(periodMs)
+    this.#used = new SlidingSum(periodMs, refundsFirst)
     this.#admitted = this.#used
   }
 

@@ -6,6 +6,7 @@ interface TimedTokens {
 /** The sum of all costs of the last `periodMs`. Times never go back. */
 export class SlidingSum {
   readonly #periodMs: number
+  readonly #refundsFirst: 'oldest' | 'newest'
   #entries: TimedTokens[] = []
   /** The oldest entry that `highestSince` still counts. */
   #oldest = 0
@@ -17,12 +18,13 @@ export class SlidingSum {
   #former = 0
   #level = 0
 
-  constructor(periodMs: number) {
+  constructor(periodMs: number, refundsFirst: 'oldest' | 'newest' = 'oldest') {
+    this.#refundsFirst = refundsFirst
     this.#periodMs = periodMs
   }
 
   copy(): SlidingSum {
-    const copy = new SlidingSum(this.#periodMs)
+    const copy = new SlidingSum(this.#periodMs, this.#refundsFirst)
     copy.#entries = this.#entries.map((entry) => ({ ...entry }))
     copy.#oldest = this.#oldest
     copy.#first = this.#first
@@ -63,10 +65,14 @@ export class SlidingSum {
     this.#former = this.#entries.length
   }
 
-  /** The oldest first. */
   refund(atMs: number, cost: number): void {
     let left = Math.min(cost, this.levelAt(atMs))
     this.#level -= left
+    while (left > 0 && this.#refundsFirst === 'newest') {
+      const newest = this.#entries.at(-1) as TimedTokens
+      left = cancel(newest, left)
+      if (newest.cost === 0) this.#entries.pop()
+    }
     this.#firstRefundable = Math.max(this.#firstRefundable, this.#first, this.#former)
     while (left > 0 && this.#firstRefundable < this.#entries.length) {
       left = cancel(this.#entries[this.#firstRefundable] as TimedTokens, left)

@@ -1,3 +1,4 @@
+import { countsPermits } from './adjustments/permits.ts'
 import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import { charge, type Levels } from './level/own-use.ts'
@@ -85,7 +86,7 @@ export function prepareKey(
 
 /** The limits that a check must fit into, and their levels. */
 export type Meters = Levels &
-  Pick<KeyStore, 'table' | 'levels' | 'timeToFreeMs' | 'recordAdmission'>
+  Pick<KeyStore, 'table' | 'levels' | 'timeToFreeMs' | 'recordAdmission' | 'permitRefusals'>
 
 /** Like `decide`, for a key that `prepareKey` has prepared. */
 export function decideByLevels(
@@ -135,14 +136,18 @@ export function hasRoom(
   partitionLimit: PartitionLimit,
 ): boolean {
   for (let index = 0; index < limits.length; index++) {
-    const limit = limits[index] as Limit
-    if (
-      (levels[index] as number) + requiredUnits(limit, cost, partitionLimit) >
-      limit.capacityUnits
-    )
-      return false
+    if (!fits(limits[index] as Limit, levels[index] as number, cost, partitionLimit)) return false
   }
   return true
+}
+
+export function fits(
+  limit: Limit,
+  level: number,
+  cost: number,
+  partitionLimit: PartitionLimit,
+): boolean {
+  return level + requiredUnits(limit, cost, partitionLimit) <= limit.capacityUnits
 }
 
 /**
@@ -167,6 +172,8 @@ function refuse(
     const level = levels[index] as number
     const excess = level + requiredUnits(limit, cost, partitionLimit) - limit.capacityUnits
     let waitMs = excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
+    if (excess > 0 && cost > 0 && countsPermits(limit))
+      store.permitRefusals.set(row, nowMs, limit.policy.rate.periodMs)
     // Another limit is used up. This one lacks only a share, which may end at any moment.
     if (!isForShare && waitMs > SHARE_RETRY_MS && fitsFullLimit(store, row, index, cost, nowMs))
       waitMs = SHARE_RETRY_MS

@@ -1,6 +1,7 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
 import { utf8Length } from '../../../crdt/utf8.ts'
 import {
+  AGE_MS_MAX,
   type CheckRequest,
   KEY_BYTES_MAX,
   MAX_WAIT_MS,
@@ -42,7 +43,11 @@ function costText(cost: unknown): string {
 
 /** Validates an adjustment. No limit refuses adjustments, so its cost may exceed the burst. */
 export function validateAdjustment(request: CheckRequest): Rejection | undefined {
-  const { cost, rule } = request
+  const { cost, rule, ageMs = 0 } = request
+  if (!isWholeNumber(ageMs, AGE_MS_MAX)) {
+    const detail = `ageMs ${costText(ageMs)} must be a whole number from 0 to ${AGE_MS_MAX}`
+    return createRejection('invalid_cost', detail)
+  }
   if (isWholeNumber(cost, COUNT_MAX)) return validateKey(request)
   return createRejection(
     'invalid_cost',

@@ -13,8 +13,8 @@ export const ADJUSTMENTS = ['refund', 'undo', 'penalise', 'reset'] as const
 export type Adjustment = (typeof ADJUSTMENTS)[number]
 
 /**
- * Rules can also `drain` a key: take the tokens that are left after a refusal. The cost of a drain is
- * that of the refused check.
+ * Rules can also `drain` a key: empty the limits that have refused a check. The cost of a drain is
+ * that of the check.
  */
 export type CounterAdjustment = Adjustment | 'drain'
 
@@ -25,7 +25,7 @@ export interface CheckRequest {
   readonly key: string
   /** Tokens to take: an integer from 0 (only ask) to the rule's smallest burst. */
   readonly cost: number
-  /** For `undo`: how long ago the tokens were taken. Default: just now. */
+  /** How long ago the tokens were taken. Default for `undo`: just now. For `refund`: unknown. */
   readonly ageMs?: number | undefined
   /** For `undo`: the work was done, so only permits return, as by a refund. See `permits.ts`. */
   readonly isSettlement?: true | undefined
@@ -44,6 +44,8 @@ export interface CheckRequest {
 }
 
 export const MAX_WAIT_MS = 60_000
+/** About 50 days. */
+export const AGE_MS_MAX = 2 ** 32 - 1
 
 /** How much of an adaptive limit applies. */
 export interface Adaptation {
@@ -153,7 +155,7 @@ export interface Answer {
   readonly adapt?: Adaptation | undefined
   /**
    * True if the check has taken a permit of a `concurrency` limit, otherwise absent. When the work ends,
-   * return it with a refund of the same rule, key and cost, or settle the reservation.
+   * return it with a refund of the same rule, key and cost and its `ageMs`, or settle the reservation.
    */
   readonly permit?: boolean | undefined
   /**

@@ -2,8 +2,8 @@ import type { Answer, BackendCheck, CheckRequest } from '../../core/limiter/chec
 import { allOf, type CounterResult, type Flow } from './backend.ts'
 import type { RuleSteps, Step, StepRunner } from './steps.ts'
 
-// What a rule does to a key after it has refused a check: `drain_on_deny` takes the remaining tokens,
-// and `block` refuses the key for some time.
+// What a rule does to a key after it has refused a check: `drain_on_deny` empties the limits that
+// have refused it, and `block` refuses the key for some time.
 //
 // A block is one token of an internal counter. Its limit is a window of one token that starts with the
 // refusal. So blocks are replicated and survive the loss of the owner like all counts. Refusals during
@@ -84,7 +84,8 @@ export function* punish(
   const decidedBy = refused.map(({ result }) => (result as Answer).decidedBy)
   // A refusal from the cache follows one that has drained the key.
   const drains = rule.consequence?.drains === true && !decidedBy.includes('cache')
-  for (const { request } of drains ? refused : []) {
+  // A cost that counts has emptied the limits that refused it. Others may lack room only since then.
+  for (const { request } of drains ? refused.filter(({ isSpent }) => !isSpent) : []) {
     const { rule: counter, key, cost, limits } = request
     void runner.backend.adjust('drain', { rule: counter, key, cost, limits })
   }

@@ -70,6 +70,8 @@ export type OtherDecision = (typeof OTHER_DECISIONS)[number]
 export interface RuleCheck extends Omit<CheckRequest, 'cost' | 'ageMs' | 'limits' | 'account'> {
   /** Default: the `cost` of the rule, which is 1 unless it is set. */
   readonly cost?: number | undefined
+  /** Only for a refund: the milliseconds since the answer of its check. It says which permit returns. */
+  readonly ageMs?: number | undefined
   /** More values of the request. A rule may select its tier by them. */
   readonly descriptor?: ((name: string) => string | undefined) | undefined
   /**

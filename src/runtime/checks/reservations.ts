@@ -1,4 +1,5 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
+import { isPermit } from '../../core/limiter/adjustments/permits.ts'
 import {
   RESERVATION_MS_MAX,
   SETTLEMENT_RULE,
@@ -27,8 +28,6 @@ import type {
   UncountedRule,
 } from './reservation-ids.ts'
 import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
-
-export const RESERVATION_MS_DEFAULT = 60_000
 
 /** Why a reservation cannot be settled. Stable codes, listed in docs/reference/errors.md. */
 export type SettlementCode = 'invalid_reservation' | 'reservation_expired' | 'overloaded'
@@ -145,7 +144,7 @@ export class Reservations {
       })
       // Without tokens, there is nothing to settle.
       if (first === undefined) return { type: 'reserved', answer, expiresInMs: 0 }
-      const expiresInMs = this.#lifetimeMs([first, ...more], forMs)
+      const expiresInMs = Math.min(forMs ?? RESERVATION_MS_MAX, RESERVATION_MS_MAX)
       const expiresMs = Math.max(askedMs, this.#driver.timeMs()) + expiresInMs
       const id = this.#ids.encode({ tokens: [first, ...more], uncounted, askedMs, expiresMs })
       return { type: 'reserved', answer, id, expiresInMs }
@@ -181,12 +180,9 @@ export class Reservations {
         const ageMs = Math.max(0, this.#driver.timeMs() - reservation.askedMs)
         // A reset has already returned all tokens that were taken before it.
         const [isReset, isResetInRegion] = wereReset[at] ?? []
-        const hasExpired =
-          this.#isShadow(tokens) &&
-          permitDurationsMs(this.#limitsOf(tokens)).some((ms) => ms < ageMs)
         const cost = this.#usedOf(tokens, used)
-        const isReturned = claim.allowed && !isReset && !hasExpired
-        const isReturnedInRegion = claim.allowed && !isResetInRegion && !hasExpired
+        const isReturned = claim.allowed && !isReset
+        const isReturnedInRegion = claim.allowed && !isResetInRegion
         const excess = claim.allowed ? Math.max(0, cost - tokens.cost) : 0
         const namesTokens = tokensNamed(tokens, used) !== undefined
         const change = { used: cost, namesTokens, isReturned, isReturnedInRegion, excess, ageMs }
@@ -249,24 +245,11 @@ export class Reservations {
     return key && { rule, key, cost, source }
   }
 
-  /**
-   * Permits expire by themselves, so they can only be settled before: later, a permit of another client
-   * would be given back. Permits in shadow mode do not shorten the time of other rules.
-   */
-  #lifetimeMs(all: readonly ReservedTokens[], forMs: number | undefined): number {
-    const enforced = all.filter((tokens) => !this.#isShadow(tokens))
-    const durations = (enforced.length > 0 ? enforced : all).flatMap((tokens) =>
-      permitDurationsMs(this.#limitsOf(tokens)),
-    )
-    const limitMs = Math.min(RESERVATION_MS_MAX, ...durations)
-    return Math.min(forMs ?? (durations.length > 0 ? limitMs : RESERVATION_MS_DEFAULT), limitMs)
-  }
-
   /** A rule that is not named has used its estimate. With costs by rule, all permits return. */
   #usedOf(tokens: ReservedTokens, used: UsedTokens): number {
     if (typeof used === 'number') return used
     const name = ruleNameOf(tokens.rule)
-    const hasPermits = permitDurationsMs(this.#limitsOf(tokens)).length > 0
+    const hasPermits = this.#hasPermits(tokens)
     if (hasPermits && !this.#hasOtherLimits(tokens)) return 0
     const named = tokensNamed(tokens, used)
     if (named !== undefined) return named
@@ -280,16 +263,17 @@ export class Reservations {
   }
 
   #hasPermitsAndTokens(tokens: ReservedTokens): boolean {
-    return permitDurationsMs(this.#limitsOf(tokens)).length > 0 && this.#hasOtherLimits(tokens)
+    return this.#hasPermits(tokens) && this.#hasOtherLimits(tokens)
+  }
+
+  #hasPermits(tokens: ReservedTokens): boolean {
+    return this.#limitsOf(tokens)?.some(isPermit) === true
   }
 
   /** Whether the key has limits besides those of `concurrency`. */
   #hasOtherLimits(tokens: ReservedTokens): boolean {
     const limits = this.#limitsOf(tokens) ?? []
-    return (
-      permitDurationsMs(limits).length < limits.length ||
-      this.#regionCounterOf(tokens) !== undefined
-    )
+    return !limits.every(isPermit) || this.#regionCounterOf(tokens) !== undefined
   }
 
   /** Gives back and takes tokens under one rule, and returns its new state. */
@@ -405,11 +389,6 @@ export class Reservations {
     return this.#driver.book.regionCounters.get(ruleOfLimitsName(rule))
   }
 
-  #isShadow({ rule }: ReservedTokens): boolean {
-    const name = ruleNameOf(rule)
-    return this.#driver.book.definitions.some((one) => one.name === name && one.mode === 'shadow')
-  }
-
   /** The name of the counter together with the limits of the key. */
   #counterOf({ request: { rule, limits } }: CountedCheck): string | undefined {
     const { limiter } = this.#driver.core
@@ -429,13 +408,6 @@ function uncountedRule(check: PreparedCheck, cost: number | undefined): Uncounte
 function tokensNamed({ rule }: ReservedTokens, used: UsedTokens): number | undefined {
   const name = ruleNameOf(rule) + TOKENS_SUFFIX
   return typeof used === 'object' && Object.hasOwn(used, name) ? used[name] : undefined
-}
-
-/** For each concurrency limit, the time until its permits expire. */
-function permitDurationsMs(limits: Rule['limits'] = []): number[] {
-  return limits.flatMap(({ algorithm, rate }) =>
-    algorithm?.type === 'concurrency' ? rate.periodMs : [],
-  )
 }
 
 /** What is wrong with the costs of a settlement. Undefined if they fit the reservation. */
@@ -470,7 +442,7 @@ const INVALID_DETAIL = 'the id is not from this cluster: send it exactly as `res
 const OVERLOADED_DETAIL = 'this node cannot count more settlements now: try again in a second'
 
 function expiredDetail({ cost }: Reservation, lateMs: number): string {
-  return `the reservation expired ${lateMs} ms ago, and its ${cost} tokens stay taken: settle sooner, or reserve for longer`
+  return `the reservation expired ${lateMs} ms ago, and its ${cost} tokens stay taken: settle it within its \`forMs\`, an hour at most`
 }
 
 function unsettled(code: SettlementCode, detail: string): Unsettled {

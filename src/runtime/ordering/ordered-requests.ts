@@ -108,11 +108,14 @@ export class OrderedRequests {
     // An earlier request may still carry the use that a reset is about to remove.
     if (action === 'reset') yield* turn.waitUntilFirst()
     else yield* this.#carriedUse.carry(request, action === 'penalise' && request.cost > 0, turn)
+    // Between nodes, only an undo has an age.
+    const hasAge = action === 'refund' && request.ageMs !== undefined
+    const sent = hasAge ? 'undo' : action
     // The copies come first, so that they never have more use than the key itself.
-    const copies = action === 'penalise' ? undefined : this.returnCopies(action, request)
+    const copies = sent === 'penalise' ? undefined : this.returnCopies(sent, request)
     if (copies !== undefined) yield copies
     yield* turn.waitUntilFirst()
-    const result = this.#send(action, request)
+    const result = this.#send(sent, hasAge ? { ...request, isSettlement: true } : request)
     if ('code' in result) return result
     if (action !== 'refund' || this.#carriedUse.checkWithoutTier(request) === undefined)
       return result

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Adjustment, CheckRequest } from '../../../src/core/limiter/check.ts'
@@ -117,4 +118,75 @@ test('the next owner knows that the permits are free and the tokens are not', ()
   cluster.kill(owner)
   cluster.advance(2_000)
   expect(run(50, 'undo', SETTLEMENT)).toBe(2)
+})
+
+describe('permits that expire', () => {
+  const EXPIRES_MS = 3_200
+  /** One slice, so that each job has a slice of its own. */
+  const STEP_MS = 100
+
+  test.for([1, 3])('with their age, %i nodes count exactly the running jobs', (nodes) => {
+    // A job of 40 steps outlives its permit, and one of 999 has crashed.
+    const lengths = fc.array(fc.constantFrom(1, 2, 7, 25, 40, 999), { minLength: 60 })
+    const property = fc.property(lengths, (steps) => {
+      const { cluster, check, adjust } = clusterWith(nodes, permits(6, EXPIRES_MS))
+      let jobs: { readonly start: number; readonly end: number }[] = []
+      for (const [now, length] of steps.entries()) {
+        cluster.advance(STEP_MS - (cluster.nowMs % STEP_MS))
+        for (const { start } of jobs.filter(({ end }) => end === now))
+          adjust('undo', { ageMs: (now - start) * STEP_MS, isSettlement: true })
+        jobs = jobs.filter(({ end }) => end > now)
+        const heldFor = (ms: number) => jobs.filter(({ start }) => (now - start) * STEP_MS < ms)
+        const held = 6 - check({ cost: 0 }).remaining
+        expect(held).toBeGreaterThanOrEqual(heldFor(EXPIRES_MS).length)
+        expect(held).toBeLessThanOrEqual(heldFor(EXPIRES_MS + STEP_MS).length)
+        if (check().allowed) jobs.push({ start: now, end: now + length })
+      }
+    })
+    fc.assert(property, { numRuns: 10 })
+  })
+
+  test('without their age, those of crashed jobs expire at the next owner, too', () => {
+    const { cluster, owner, check, adjust } = clusterWith(3, permits(3, 8_000))
+    const comeAndGo = (jobs: number) => {
+      for (let job = 0; job < jobs; job++) {
+        expect(check().allowed).toBe(true)
+        cluster.advance(500)
+        adjust('refund')
+      }
+      return check({ cost: 0 }).remaining
+    }
+    check({ cost: 2 })
+    expect(comeAndGo(4)).toBe(1)
+    cluster.advance(500)
+    cluster.kill(owner)
+    cluster.advance(2_000)
+    expect([comeAndGo(4), comeAndGo(5)]).toEqual([1, 3])
+  })
+
+  test('without their age, an early refusal does not keep those of crashed jobs', () => {
+    const { cluster, check, adjust } = clusterWith(1, permits(3, EXPIRES_MS))
+    check({ cost: 2 })
+    check({ cost: 2 })
+    for (let job = 0; job < 36; job++) {
+      check()
+      cluster.advance(STEP_MS)
+      adjust('refund')
+    }
+    expect(check({ cost: 0 }).remaining).toBe(3)
+  })
+
+  test.for([3, 25])('without their age, a flood of jobs of %i steps keeps the limit', (length) => {
+    const { cluster, check, adjust } = clusterWith(1, permits(6, EXPIRES_MS))
+    let ends: number[] = []
+    let most = 0
+    for (let now = 0; now < 400; now++) {
+      for (const _ of ends.filter((end) => end === now)) adjust('refund')
+      ends = ends.filter((end) => end > now)
+      while (check().allowed) ends.push(now + length + (ends.length % 4))
+      most = Math.max(most, ends.length)
+      cluster.advance(STEP_MS)
+    }
+    expect(most).toBe(6)
+  })
 })

@@ -212,15 +212,19 @@ export class CounterLedger {
   }
 
   /** Takes what is left in each limit. */
-  drain(isCertain: boolean, nowMs: number): void {
-    const left = this.#meters.map(({ burst, min }) => Math.max(0, burst - min))
+  drain(cost: number, isCertain: boolean, nowMs: number): void {
+    const refusing = this.#meters.filter(
+      (one) => this.#freeOf(one).min < this.#needed(one, one.max, cost),
+    )
+    const certain = refusing.filter(
+      (one) => isCertain && this.#freeOf(one).max < this.#needed(one, one.min, cost),
+    )
+    const left = refusing.map(({ burst, min }) => Math.max(0, burst - min))
     const max = Math.max(...left, this.#hasPace ? burstOf(PACE) : 0)
-    const min = isCertain ? Math.max(0, this.remaining(nowMs).min) : 0
-    add(this.#history, { min, max })
-    for (const meter of this.#meters) {
-      meter.max = Math.max(meter.max, meter.burst)
-      if (isCertain) meter.min = Math.max(meter.min, meter.burst)
-    }
+    const isAll = isCertain && certain.length === this.#meters.length
+    add(this.#history, { min: isAll ? Math.max(0, this.remaining(nowMs).min) : 0, max })
+    for (const meter of refusing) meter.max = Math.max(meter.max, meter.burst)
+    for (const meter of certain) meter.min = Math.max(meter.min, meter.burst)
     this.#usePace(0, nowMs)
   }
 

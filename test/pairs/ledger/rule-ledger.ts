@@ -140,7 +140,12 @@ export class RuleLedger {
    * Blocks and drains after a refusal, if the limits of this rule lack room or may lack it. Returns what
    * has certainly acted.
    */
-  punish({ counters, block }: Account, cost: number, isCertain: boolean): readonly Feature[] {
+  punish(
+    { counters, block }: Account,
+    cost: number,
+    isCertain: boolean,
+    isReport: boolean,
+  ): readonly Feature[] {
     const nowMs = Date.now()
     const blockMs = blockMsOf({ block }, nowMs)
     if (blockMs.min > 0) return ['block']
@@ -149,9 +154,10 @@ export class RuleLedger {
     const refusing = counters.filter((counter) => counter.remaining(nowMs).min < cost)
     const certain = refusing.filter((counter) => isAtFault && counter.lacksRoom(cost))
     const acted: Feature[] = []
-    if (this.properties.drain_on_deny) {
+    // The hits of a report count, which empties the limits that refuse them.
+    if (this.properties.drain_on_deny && !isReport) {
       if (certain.some((counter) => counter.free().min > 0)) acted.push('drain')
-      for (const counter of refusing) counter.drain(certain.includes(counter), nowMs)
+      for (const counter of refusing) counter.drain(cost, certain.includes(counter), nowMs)
     }
     if (this.properties.block !== undefined && refusing.length > 0) {
       const min = certain.length > 0 ? nowMs + BLOCK_MS - TRAVEL_MS : block.untilMs.min

@@ -201,16 +201,25 @@ test('a rule that drains leaves nothing to a client that does not wait', () => {
   expect(check(1)).toMatchObject({ allowed: false, remaining: 0 })
 })
 
-test('a rule that drains takes what is left in each of its limits', () => {
-  const limits = [{ rate: '5/h' }, { rate: '4/m', algorithm: 'fixed-window' }]
+test.each(['1000/month', '1000/day', '1000/d'])('a refusal by 1/s does not drain %s', (rate) => {
+  const check = start({ limits: [{ rate: '1/s' }, { rate }], drain_on_deny: true })
+  check()
+  expect(check()).toMatchObject({ allowed: false, retryAfterMs: 1_000 })
+  node.nowMs += 1_000
+  const { usage } = node.check({ rule: 'login', key: 'alice', usage: true }) as RuleAnswer
+  expect(usage?.map(({ used }) => used)).toEqual([1, 2])
+})
+
+test.each([
+  ['7/h', 5],
+  ['5/h', 0],
+])('a rule that drains empties %s only if that limit refuses, too', (rate, remaining) => {
+  const limits = [{ rate }, { rate: '5/m', algorithm: 'fixed-window' }]
   const check = start({ limits, drain_on_deny: true })
   check(2)
   expect(check(4)).toMatchObject({ allowed: false, remaining: 0 })
-  expect(check(1)).toMatchObject({ allowed: false })
   node.nowMs += 60_000
-  expect(check(1)).toMatchObject({ allowed: false, limit: 5, retryAfterMs: 660_000 })
-  node.nowMs += 660_000
-  expect(check(1)).toMatchObject({ allowed: true, remaining: 0 })
+  expect(check(0)).toMatchObject({ remaining })
 })
 
 test('a rule that drains creates no debt, however many checks are refused at once', async () => {

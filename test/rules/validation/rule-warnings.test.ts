@@ -16,37 +16,6 @@ const overridesOf = (...overrides: string[]) => {
   return warningsOf(`rules: [{ name: a, limits: [{ rate: 1/s }] }]\noverrides:\n${list.join('')}`)
 }
 
-describe('the warning about drain_on_deny', () => {
-  const WARNING = ['rules.0.drain_on_deny drain_empties_long_limit']
-  const BOTH = 'limits: [{ rate: 1/s }, { rate: 1000/day }]'
-  const drained = (fields: string, rest = '') => {
-    return warningsOf(`rules: [{ name: a, drain_on_deny: true, ${fields} }]\n${rest}`)
-  }
-
-  it.each([
-    BOTH,
-    'limits: [{ rate: 1000/month }, { rate: 5/m, algorithm: sliding-window }]',
-    'limits: [{ algorithm: concurrency, count: 2, expires: 30s }, { rate: 50/d }]',
-  ])('appears if a short limit can empty a long one: %s', (fields) => {
-    expect(drained(fields)).toEqual(WARNING)
-  })
-
-  it.each([
-    'limits: [{ rate: 1000/day }]',
-    'limits: [{ rate: 10/s, algorithm: sliding-window }, { rate: 10/m }]',
-    'limits: unlimited',
-    `${BOTH}, mode: "off"`,
-  ])('does not appear otherwise: %s', (fields) => expect(drained(fields)).toEqual([]))
-
-  it('appears once for the tiers and overrides of the rule', () => {
-    const override = `overrides: [{ rule: a, key: x, ${BOTH} }]\n`
-    const tiers = `tiers: { t: { ${BOTH} } }\n`
-    expect(drained('limits: [{ rate: 1/s }]', override)).toEqual(WARNING)
-    expect(drained('tier: "{ip}", tier_default: t', tiers)).toEqual(WARNING)
-    expect(drained('tier: "{ip}", tier_default: t', tiers + override)).toEqual(WARNING)
-  })
-})
-
 describe('the warning about a redundant limit', () => {
   it.each([
     ['{ rate: 10/s, burst: 5 }, { rate: 11/s, burst: 5 }', '1'],

@@ -196,14 +196,6 @@ describe.each(CLUSTERS)('a rule in shadow mode, with %s', (_, count) => {
     expect(await settle(id, { b: 300 })).toMatchObject({ type: 'settled' })
   })
 
-  test('does not shorten a reservation by its permits', async () => {
-    const permits = rule('b', [{ algorithm: 'concurrency', count: 1, expires: '5s' }], {
-      mode: 'shadow',
-    })
-    const { a, b, reserve } = await start(count, rule('a', ['1/s']), permits)
-    expect(await reserve({ all: [a, b] })).toMatchObject({ expiresInMs: 60_000 })
-  })
-
   test('does not reject a check whose cost is above its burst', async () => {
     const { cluster, a, b } = await start(count, ...RULES)
     const answer = await cluster.check({ all: [a, { ...b, cost: 5 }] })
@@ -500,11 +492,10 @@ describe.each(CLUSTERS)('reservations of several rules, with %s', (_, count) => 
     expect(await settle(id, 0)).toMatchObject({ again: false, answer })
   })
 
-  test('return their permits at the settlement, which has to come before they expire', async () => {
+  test('return their permits at the settlement', async () => {
     const permits = rule('a', [{ algorithm: 'concurrency', count: 1, expires: '10s' }])
     const { a, b, reserve, settle } = await start(count, permits, rule('b', ['1000/d']))
-    const { id, expiresInMs } = await reserve({ all: [a, { ...b, cost: 600 }] })
-    expect(expiresInMs).toBe(10_000)
+    const { id } = await reserve({ all: [a, { ...b, cost: 600 }] })
     const answer = { each: [{ remaining: 1 }, { remaining: 300 }] }
     expect(await settle(id, { b: 700 })).toMatchObject({ answer })
   })

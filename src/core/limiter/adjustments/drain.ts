@@ -1,5 +1,5 @@
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
-import { hasRoom } from '../admission.ts'
+import { fits, hasRoom } from '../admission.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { neededMs } from '../changes/source-limit.ts'
@@ -9,8 +9,8 @@ import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
 
 /**
- * Takes the whole tokens that are left in each limit, however many these are. Does nothing if the
- * check is possible by now, for example in a new window.
+ * Takes the whole tokens that are left in each limit that has no room for the refused check. A limit
+ * may have room by now, for example in a new window.
  */
 export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: number): void {
   const weight = store.partitionMultiplier(key)
@@ -25,9 +25,8 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
     const unitsPerToken = Math.floor(limit.tokenUnits * weight)
     // A history has no capacity of its own. It is listed after the other limits, and records what
     // the longest one has taken: a short limit may lack use that the long ones have counted.
-    const tokens = isHistory(limit)
-      ? longest.tokens
-      : Math.floor((limit.capacityUnits - level) / unitsPerToken)
+    const left = fits(limit, level, refusedCost, share) ? 0 : limit.capacityUnits - level
+    const tokens = isHistory(limit) ? longest.tokens : Math.floor(left / unitsPerToken)
     const forMs = isHistory(limit) ? 0 : neededMs(limit)
     if (forMs > longest.forMs) longest = { forMs, tokens }
     if (tokens <= 0) continue

@@ -2,6 +2,7 @@ import { hasBillingDay } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import type { Limit } from '../algorithms/limit-algorithm.ts'
 import type { CounterAdjustment } from '../check.ts'
+import type { LimitPolicy } from '../policy.ts'
 
 /**
  * A job holds a permit of a `concurrency` limit while it runs, and uses up the tokens of other
@@ -16,8 +17,12 @@ import type { CounterAdjustment } from '../check.ts'
  * Each limit has counts of its own, so replicas derive the same levels.
  */
 
+export function isPermit({ algorithm }: LimitPolicy): boolean {
+  return algorithm?.type === 'concurrency'
+}
+
 export function countsPermits({ policy }: Limit): boolean {
-  return policy.algorithm?.type === 'concurrency'
+  return isPermit(policy)
 }
 
 /** Whether an admission takes a permit. A history is no limit: it only records. */

@@ -90,7 +90,7 @@ function tokensBeforePenalty(
 
 /** Whether the key got limits after `takenMs` whose buckets had no room for all of its use. */
 function wasOverfilledSince(store: KeyStore, row: number, takenMs: number, nowMs: number): boolean {
-  const changedMs = store.overfilledKeys.changedMs(row)
+  const changedMs = store.overfilledKeys.timeMs(row)
   if (changedMs > 0) return takenMs < changedMs
   const isEarlier = store.limits.some(
     ({ sinceMs = 0 }) => takenMs < sinceMs && Number.isFinite(sinceMs),

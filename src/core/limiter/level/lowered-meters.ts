@@ -39,6 +39,7 @@ export class LoweredMeters implements Meters {
   readonly written: readonly Limit[]
   readonly limits: readonly Limit[]
   readonly table: KeyTable
+  readonly permitRefusals: Meters['permitRefusals']
   readonly #store: KeyStore
   /** For each of `limits`, the index of its written limit. */
   readonly #indexes: readonly number[]
@@ -56,6 +57,7 @@ export class LoweredMeters implements Meters {
       ...buckets.map((limit) => loweredBucket(limit, percent, burstShare)),
     ]
     this.table = store.table
+    this.permitRefusals = store.permitRefusals
     this.#store = store
     this.#indexes = [...written, ...buckets].map((limit) => written.indexOf(limit))
     this.#levels = new Float64Array(this.limits.length)

@@ -1,5 +1,6 @@
 import type { SlicedTokens } from '../../../../crdt/sliced-counter.ts'
 import { tokensSince } from '../../../../crdt/window-fold.ts'
+import { RESERVATION_MS_MAX } from '../adjustments/settlement.ts'
 import { setBillingDay } from '../algorithms/billing-window.ts'
 import { countedTokens } from '../algorithms/counted-level.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
@@ -110,7 +111,7 @@ export function startUnderOtherLimits(place: TableRow, former: FormerUse, nowMs:
   }
   // `writeElsewhere` has removed the tokens that do not fit into a bucket.
   if (sumOfAll(elsewhere) < tokensElsewhere || isOverfilled(store, row, nowMs))
-    store.overfilledKeys.add(row, nowMs)
+    store.overfilledKeys.set(row, nowMs, RESERVATION_MS_MAX)
   if (billingDay !== undefined) setBillingDay(store, row, billingDay)
   continueBuckets(place, buckets, lastMs, nowMs)
   if (share !== undefined) applyShare(place, share, lastMs || nowMs, nowMs)

@@ -2,6 +2,7 @@ import { owedTokens } from '../../../../crdt/fold.ts'
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { newestSlice } from '../../../../crdt/window-fold.ts'
+import { countsPermits } from '../adjustments/permits.ts'
 import { hasBillingDay, periodOf, sliceOfEarlierUse } from '../algorithms/billing-window.ts'
 import { countedSince } from '../algorithms/counted-level.ts'
 import { isHistory } from '../algorithms/history.ts'
@@ -21,6 +22,7 @@ import { ACTING, NO_ROW } from './key-table.ts'
  *   one, which then counts for longer, so no node counts too little. If the time of the admission
  *   is known, its slice is used. Otherwise, while one client keeps taking and giving back, the
  *   tokens that other clients keep would always count as the newest ones.
+ * - Permits without a time are cancelled in the order of `permitSlices`.
  *
  * If there is no room for a credit, replicas do not learn of it and are stricter.
  *
@@ -101,6 +103,10 @@ function* slicesToCredit(
   const oldest = store.table.hasFlag(key, ACTING)
     ? limit.algorithm.oldestActiveSlice(limit, store, key, index, nowMs)
     : Math.max(oldestLive(limit, current), sliceAt(limit, sinceMs))
+  if (takenMs === undefined && countsPermits(limit)) {
+    yield* permitSlices(oldest, current, sliceAt(limit, store.permitRefusals.timeMs(key)))
+    return
+  }
   if (isNewestFirst || takenMs === undefined) {
     for (let step = 0; step <= current - oldest; step++)
       yield isNewestFirst ? current - step : oldest + step
@@ -108,6 +114,21 @@ function* slicesToCredit(
   }
   const first = Math.max(oldest, Math.min(current, sliceAt(limit, takenMs)))
   yield* slicesAround(first, sliceAt(limit, takenMs + DECISION_MAX_MS), oldest, current)
+}
+
+/**
+ * A refund without an age does not say which job has ended, and no order is right for all jobs:
+ *
+ * - Oldest first, the permit of a crashed job passes to the next job each time, and never expires.
+ * - Newest first, the oldest permits of a busy key expire while as many jobs still run. A flood would
+ *   add almost the whole limit with each `expires`.
+ *
+ * So the newest come first, except for those that were held at the last refusal, in the slice `refused`.
+ */
+function* permitSlices(oldest: number, current: number, refused: number): Iterable<number> {
+  let slice = oldest
+  for (; slice <= Math.min(refused, current); slice++) yield slice
+  for (let newer = current; newer >= slice; newer--) yield newer
 }
 
 /**
@@ -181,7 +202,7 @@ const DECISION_MAX_MS = 1_000
 /**
  * Whether tokens that were requested at `takenMs` may still be in use. The owner has taken them a
  * moment later, perhaps just after a new window began. This is assumed if the new window contains
- * all tokens that were counted since `takenMs`.
+ * all tokens that were counted since `takenMs`. A bucket has them back after its refill time.
  */
 export function mayBeInUse(
   store: KeyStore,
@@ -192,7 +213,7 @@ export function mayBeInUse(
 ): boolean {
   const limit = store.limits[index] as Limit
   const { algorithm, drainPerMs } = limit
-  if (drainPerMs > 0) return true
+  if (drainPerMs > 0) return nowMs - takenMs <= limit.capacityUnits / drainPerMs + DECISION_MAX_MS
   if (hasBillingDay(limit)) return takenMs >= inUseSinceMs(store, key, index, nowMs)
   const slice = sliceAt(limit, takenMs)
   const isActive = slice >= algorithm.oldestActiveSlice(limit, store, key, index, nowMs)

@@ -18,6 +18,7 @@ export function removeExpired(
   const { table } = store
   store.issuedLeases.expireAll(store, nowMs)
   store.overfilledKeys.sweep(nowMs)
+  store.permitRefusals.sweep(nowMs)
   const rows = Math.min(rowsMax, table.highWaterRow)
   const oldest = rows === 0 ? [] : oldestSlices(store, nowMs)
   for (let step = 0; step < rows; step++) {

@@ -13,9 +13,9 @@ import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
 import { IssuedLeases } from './issued-leases.ts'
 import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW } from './key-table.ts'
+import { KeyTimes } from './key-times.ts'
 import { LostKeys } from './lost-keys.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
-import { OverfilledKeys } from './overfilled-keys.ts'
 import { reserve } from './reserved-memory.ts'
 import { datedLimit, rowLayout } from './row-layout.ts'
 
@@ -62,7 +62,10 @@ export class KeyMemory {
   readonly partitionShares = new Map<number, KeyShare>()
   /** For each key with a share: how many tokens this node has admitted during the partition. */
   readonly admittedInPartition = new Map<number, number>()
-  readonly overfilledKeys: OverfilledKeys
+  /** When a key got limits whose buckets have no room for all that its former ones have admitted. */
+  readonly overfilledKeys: KeyTimes
+  /** When a key last had no permit for a check. */
+  readonly permitRefusals: KeyTimes
   refusedKeys: RefusedKeys | undefined
   /** Present while an adaptation lowers the limits. */
   loweredLevels: LoweredLevels | undefined
@@ -114,7 +117,8 @@ export class KeyMemory {
       dating &&
       new DatesColumn(dating, dated.sliceMs, { words, offset: layout.datesOffset, stride })
     this.datedCounters = dated && this.counters[limits.indexOf(dated)]
-    this.overfilledKeys = new OverfilledKeys(keysMax)
+    this.overfilledKeys = new KeyTimes(keysMax)
+    this.permitRefusals = new KeyTimes(keysMax)
     this.levelsBuffer = new Float64Array(limits.length)
     this.digests = limits.map((limit) => new SliceDigest(limit))
     this.limitWords =

@@ -13,9 +13,9 @@ import type { DirtyKeys } from './dirty-keys.ts'
 import type { IssuedLeases } from './issued-leases.ts'
 import type { Eviction, KeyMemory, KeyShare } from './key-memory.ts'
 import { ACTING, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
+import type { KeyTimes } from './key-times.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
 import { LoweredLevels } from './lowered-levels.ts'
-import type { OverfilledKeys } from './overfilled-keys.ts'
 import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
 
 /**
@@ -268,12 +268,17 @@ export class KeyStore implements Buckets {
   forgetDecisions(key: number): void {
     this.issuedLeases.removeKey(key)
     this.#memory.overfilledKeys.remove(key)
+    this.#memory.permitRefusals.remove(key)
     this.refusedKeys?.remove(key)
     this.#memory.loweredLevels?.remove(key)
   }
 
-  get overfilledKeys(): OverfilledKeys {
+  get overfilledKeys(): KeyTimes {
     return this.#memory.overfilledKeys
+  }
+
+  get permitRefusals(): KeyTimes {
+    return this.#memory.permitRefusals
   }
 
   /** Undefined unless this node has decided a key by lowered limits during the present adaptation. */

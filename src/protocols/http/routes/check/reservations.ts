@@ -2,7 +2,6 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { COST_MAX } from '../../../../../cluster/wire/resource-limits.ts'
 import { RESERVATION_MS_MAX } from '../../../../core/limiter/adjustments/settlement.ts'
-import { RESERVATION_MS_DEFAULT } from '../../../../runtime/checks/reservations.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
@@ -30,7 +29,7 @@ const ReserveBody = namedBody({
     Type.Integer({
       minimum: 1,
       maximum: RESERVATION_MS_MAX,
-      description: `milliseconds until the reservation expires, from 1 to ${RESERVATION_MS_MAX}; default: ${RESERVATION_MS_DEFAULT}, or how long permits are held`,
+      description: `milliseconds until the reservation expires, from 1 to ${RESERVATION_MS_MAX}; default: ${RESERVATION_MS_MAX}`,
     }),
   ),
   maxWaitMs: Type.Optional(MaxWait),

@@ -60,6 +60,7 @@ describe('POST /v1/refund', () => {
     [{ rule: 'nope', key: 'k' }, 'unknown_rule'],
     [{ rule: '~settled', key: 'k' }, 'unknown_rule'],
     [{ ...JOB, cost: 1, why: 'x' }, 'invalid_request'],
+    [{ ...JOB, ageMs: -1 }, 'invalid_request'],
   ])('%j is rejected and changes nothing', async (body, code) => {
     const { post } = await start()
     await post('/v1/check', { ...JOB, cost: 9 })
@@ -88,7 +89,7 @@ describe('a reservation', () => {
   test('is settled once, for the actual cost', async () => {
     const { post } = await start()
     const reserved = await post('/v1/reserve', { ...JOB, cost: 8 })
-    expect(reserved).toMatchObject({ allowed: true, remaining: 2, expiresInMs: 60_000 })
+    expect(reserved).toMatchObject({ allowed: true, remaining: 2, expiresInMs: 3_600_000 })
     const settle = { reservation: reserved.reservation, cost: 3 }
     expect(await post('/v1/settle', settle)).toMatchObject({ again: false, remaining: 7 })
     expect(await post('/v1/settle', { ...settle, cost: 0 })).toMatchObject({
@@ -173,6 +174,50 @@ describe('a settlement', () => {
     expect(await settle(after.reservation)).toMatchObject({ again: false, remaining: 10 })
   })
 
+  test('lasts an hour', async () => {
+    const { post } = await start([{ rate: '100000/month' }])
+    const { reservation } = await post('/v1/reserve', { ...JOB, cost: 4_000 })
+    nowMs += 120_000
+    const settled = await post('/v1/settle', { reservation, cost: 30_000 })
+    expect(settled).toMatchObject({ status: 200, remaining: 70_000 })
+  })
+
+  test('outlasts its permit', async () => {
+    const { post } = await startWith({
+      rules: [
+        { name: 'jobs', limits: [{ algorithm: 'concurrency', count: 1, expires: '30s' }] },
+        { name: 'tokens', limits: [{ rate: '100000/month' }] },
+      ],
+    })
+    const all = [JOB, { ...JOB, rule: 'tokens', cost: 4_000 }]
+    const { reservation } = await post('/v1/reserve', { all })
+    nowMs += 120_000
+    await post('/v1/check', JOB)
+    expect(await post('/v1/settle', { reservation, costs: { tokens: 30_000 } })).toMatchObject({
+      steps: [{ remaining: 0 }, { remaining: 70_000 }],
+    })
+  })
+
+  describe.each(['token-bucket', 'sliding-window', 'fixed-window'])('of a %s', (algorithm) => {
+    async function settleLate(cost: number, takenSince: number) {
+      const { post } = await start([{ rate: '100/m', algorithm }, { rate: '1000/month' }])
+      const { reservation } = await post('/v1/reserve', { ...JOB, cost: 40, forMs: 180_000 })
+      nowMs += 120_000
+      await post('/v1/check', { ...JOB, cost: takenSince })
+      await post('/v1/settle', { reservation, cost })
+      const { usage } = await post('/v1/check', { ...JOB, cost: 0, usage: true })
+      return usage.map(({ used }: { readonly used: number }) => used)
+    }
+
+    test('returns no tokens of a past minute to the present one', async () => {
+      expect(await settleLate(10, 100)).toEqual([100, 110])
+    })
+
+    test('takes its missing tokens from the present minute', async () => {
+      expect(await settleLate(70, 5)).toEqual([35, 75])
+    })
+  })
+
   test('after a reset still takes tokens that are missing', async () => {
     const { post, admin } = await start()
     const { reservation } = await post('/v1/reserve', { ...JOB, cost: 6 })
@@ -193,16 +238,44 @@ describe('concurrency', () => {
     expect(await post('/v1/reserve', JOB)).toMatchObject({ allowed: true })
   })
 
-  test('does not give back other permits for an expired one', async () => {
+  test.each([31_000, 600_000])('gives back no other permit after %i ms', async (ageMs) => {
     const { post } = await start([{ ...limits[0], count: 1 }])
-    const { reservation, expiresInMs } = await post('/v1/reserve', { ...JOB, forMs: 60_000 })
-    expect(expiresInMs).toBe(30_000)
-    nowMs += 31_000
+    const { reservation } = await post('/v1/reserve', JOB)
+    nowMs += ageMs
     expect(await post('/v1/reserve', JOB)).toMatchObject({ allowed: true })
-    expect(await post('/v1/settle', { reservation, cost: 0 })).toMatchObject({
-      code: 'reservation_expired',
-    })
-    expect(await post('/v1/reserve', JOB)).toMatchObject({ allowed: false })
+    const unchanged = { status: 200, remaining: 0 }
+    expect(await post('/v1/settle', { reservation, cost: 0 })).toMatchObject(unchanged)
+    expect(await post('/v1/refund', { ...JOB, ageMs })).toMatchObject(unchanged)
+  })
+
+  test('the permits of crashed jobs expire while other jobs come and go', async () => {
+    const { post } = await start([{ algorithm: 'concurrency', count: 3, expires: '2s' }])
+    await post('/v1/check', JOB)
+    await post('/v1/check', JOB)
+    const free: number[] = []
+    for (let job = 0; job < 8; job++) {
+      await post('/v1/check', JOB)
+      nowMs += 300
+      free.push((await post('/v1/refund', JOB)).remaining)
+    }
+    expect(free).toEqual([1, 1, 1, 1, 1, 1, 3, 3])
+  })
+
+  test('a refund with ageMs returns its own permit, and no token of another limit', async () => {
+    const { post } = await start([{ ...limits[0], count: 3 }, { rate: '9/month' }])
+    const used = async (afterMs: number) => {
+      nowMs += afterMs
+      const { usage } = await post('/v1/check', { ...JOB, cost: 0, usage: true })
+      return usage.map((one: { readonly used: number }) => one.used)
+    }
+    for (let job = 0; job < 3; job++) {
+      nowMs += 10_000
+      await post('/v1/check', JOB)
+    }
+    await post('/v1/refund', { ...JOB, ageMs: 10_000 })
+    expect(await used(0)).toEqual([2, 3])
+    expect(await used(11_000)).toEqual([1, 3])
+    expect(await used(18_000)).toEqual([1, 3])
   })
 
   test('takes back expired permits, independent of other permits', async () => {
