@@ -307,7 +307,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/limits/grants.ts')).revokeGrant,
   },
   'limits rm': {
-    description: 'remove limits: the rules file applies again',
+    description: 'end a block or remove limits: the former ones apply again',
     parameters: [ID],
     options: [...SELECTION, ...WAITING_CHANGE],
     load: async () => (await import('./commands/limits/set.ts')).removeLimits,

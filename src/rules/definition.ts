@@ -87,8 +87,8 @@ export interface RuleDefinition {
   /** Cost of a check that does not give one. */
   readonly cost: number
   /**
-   * Whether a denied check takes all remaining tokens, so that a client that does not wait gets
-   * none.
+   * Whether a denied check empties the limits that have denied it, so that a client that does not
+   * wait gets nothing.
    */
   readonly drainOnDeny: boolean
   /** How long all checks of a key are denied after a denial. Absent: no block. */

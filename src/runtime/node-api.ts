@@ -44,8 +44,8 @@ export interface RunningNode {
     request: WithValues<RuleCheck>,
   ): RuleAnswer | Rejection | Promise<RuleAnswer>
   /**
-   * Takes tokens, to be settled within `forMs`. Default: one minute, or the time after which
-   * permits expire. One id settles all steps. See `Reservations`.
+   * Takes tokens, to be settled within `forMs`. Default and maximum: an hour. One id settles all
+   * steps. See `Reservations`.
    */
   reserve(
     request: WithValues<RuleCheck | JointCheck>,

@@ -128,9 +128,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   })
 
   test('reads all of it', () => {
-    // The rules of the samples have a drain beside a long limit, about which newer releases warn.
-    const warning = { event: 'rules_warning', code: 'drain_empties_long_limit' }
-    expect(log).toMatchObject([warning, ...loadedOf(release)])
+    expect(log).toMatchObject(loadedOf(release))
   })
 
   // A level never underestimates: tokens of a slice come back from the end of the slice on.

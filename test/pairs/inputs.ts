@@ -104,6 +104,7 @@ export const RULES_FILE: Meanings = {
 export const HTTP: Meanings = {
   '/v1/check': 'amount',
   '/v1/refund': 'debts',
+  ageMs: 'debts',
   '/v1/penalty': 'debts',
   '/v1/reserve': 'reservations',
   '/v1/settle': 'reservations',
@@ -147,6 +148,7 @@ export const CHECK: Meanings<keyof RuleCheck | keyof JointCheck | Adjustment> = 
   wait: 'waiting',
   signal: 'waiting',
   isSettlement: 'reservations',
+  ageMs: 'debts',
   timeoutMs: 'overload',
   priority: 'adapt',
   traceparent: 'description',

@@ -68,7 +68,6 @@ export const DIAGNOSTICS = {
   workers_without_room: 'error',
 
   limit_redundant: 'warning',
-  drain_empties_long_limit: 'warning',
   regions_not_leased: 'warning',
   leases_not_granted: 'warning',
   overshoot_unused: 'warning',

@@ -6,6 +6,7 @@ import { areTooLongForName } from '../../rules/book/rule-counters.ts'
 import type { LimitSet, RuleDefinition } from '../../rules/definition.ts'
 import type { OverrideShape, RuleShape, RulesShape } from '../../rules/validation/schema.ts'
 import { parseExpiry, parseTimestamp } from '../../rules/values/timestamp.ts'
+import { isBlock } from './blocks.ts'
 import { withValidBillingDays } from './stored-billing-days.ts'
 
 /** A part of a rules file that an operator sets at run time. It is stored and replicated as JSON. */
@@ -20,7 +21,7 @@ export interface KeyEntry {
   readonly limits: Limits
   readonly expires?: string
   readonly billing_day?: string
-  /** What applies after `expires`, in this order: see `later-limits.ts`. */
+  /** What applies when these limits end, in this order: see `later-limits.ts`. */
   readonly afterwards?: readonly LaterLimits[]
 }
 
@@ -99,7 +100,8 @@ export function entryText(entry: LimitEntry): string {
   const ofKey = entry as Partial<KeyEntry & HashedKeyEntry>
   const { rule, key, key_hash, limits, billing_day } = ofKey
   const expires = ofKey.expires && exactTime(ofKey.expires)
-  const afterwards = expires && ofKey.afterwards?.length ? ofKey.afterwards : undefined
+  const mayEnd = expires || isBlock(limits)
+  const afterwards = mayEnd && ofKey.afterwards?.length ? ofKey.afterwards : undefined
   return JSON.stringify({ rule, key, key_hash, limits, expires, billing_day, afterwards })
 }
 

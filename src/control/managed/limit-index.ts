@@ -151,10 +151,10 @@ export class LimitIndex {
     if (compiled === undefined) return undefined
     if (!isSingleKey(this.rule(entry.rule), entry, compiled.limits)) return undefined
     const expiresMs = expires === undefined ? undefined : parseExpiry(expires)
-    if (expiresMs === undefined && billingDay === undefined) return compiled
     const next = nextEntry(entry)
+    if (expiresMs === undefined && billingDay === undefined && next === undefined) return compiled
     const afterwards = next && this.#singleKeyLimit(next)
-    if (next !== undefined && afterwards === undefined) return undefined
+    if (expiresMs !== undefined && next !== undefined && afterwards === undefined) return undefined
     return { limits: compiled.limits, expiresMs, billingDay, afterwards }
   }
 }

@@ -28,9 +28,6 @@ export function findWarnings(definition: RulesDefinition, nowMs: number): Unloca
       return isWholeList ? warnAboutRedundantLimits(['rules', `${index}`], limits) : []
     }),
     ...rules.flatMap((rule, index) =>
-      warnAboutDrain(['rules', `${index}`, 'drain_on_deny'], rule, definition),
-    ),
-    ...rules.flatMap((rule, index) =>
       warnAboutOvershoot(['rules', `${index}`, 'overshoot'], rule, definition),
     ),
     ...tiers.flatMap(({ name, limits }) => warnAboutRedundantLimits(['tiers', name], limits)),
@@ -104,25 +101,6 @@ function isStricter(strict: LimitPolicy, loose: LimitPolicy): boolean {
 
 function isTokenBucket({ algorithm }: LimitPolicy): boolean {
   return algorithm === undefined || algorithm.type === 'token-bucket'
-}
-
-/** A limit with a smaller burst can refuse while a slower one has tokens left, which are then lost. */
-function warnAboutDrain(
-  path: Path,
-  rule: RuleDefinition,
-  definition: RulesDefinition,
-): UnlocatedError[] {
-  if (!rule.drainOnDeny || rule.mode === 'off') return []
-  for (const limits of limitSetsOf(rule, definition)) {
-    if (typeof limits === 'string') continue
-    for (const long of limits) {
-      const short = limits.find((one) => one.burst < long.burst && refillMs(one) < refillMs(long))
-      if (short === undefined) continue
-      const message = `a refusal by ${renderLimit(short)} also takes all tokens of ${renderLimit(long)}: move the long limit to a rule without drain_on_deny, or remove drain_on_deny`
-      return [{ path, at: 'value', code: 'drain_empties_long_limit', message }]
-    }
-  }
-  return []
 }
 
 /** Judges each tier. An override is an exception, so a small burst of it gets no warning. */
@@ -203,11 +181,6 @@ export function limitSetsOf(
 ): readonly LimitSet[] {
   const own = isTiered(limits) ? tiers.filter((tier) => mayChoose(limits, tier.name)) : [{ limits }]
   return [...own, ...overrides.filter(({ rule }) => rule === name)].map((owner) => owner.limits)
-}
-
-/** The time until a limit that is used up has all its tokens again. */
-function refillMs({ rate, burst }: LimitPolicy): number {
-  return (burst * rate.periodMs) / rate.count
 }
 
 function warnAboutUnusedTiers({ rules, tiers }: RulesDefinition): UnlocatedError[] {

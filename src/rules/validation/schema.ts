@@ -338,7 +338,8 @@ function ruleSchema<L extends TSchema>(limits: L) {
       drain_on_deny: Type.Optional(
         Type.Boolean({
           title: 'true or false',
-          description: 'Whether a denied check takes all remaining tokens. Default: false.',
+          description:
+            'Whether a denied check empties the limits that have denied it. Default: false.',
           default: false,
         }),
       ),

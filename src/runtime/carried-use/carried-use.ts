@@ -1,4 +1,5 @@
 import { GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
+import { isPermit } from '../../core/limiter/adjustments/permits.ts'
 import type { CheckRequest, HashedCheckRequest } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import {
@@ -340,8 +341,4 @@ export class CarriedUse {
 
 function countsTokens(key: KeyInCounter | undefined): key is KeyInCounter {
   return key !== undefined && !key.counter.rule.limits.every(isPermit)
-}
-
-function isPermit({ algorithm }: LimitPolicy): boolean {
-  return algorithm?.type === 'concurrency'
 }

@@ -130,7 +130,10 @@ export class RuleEvaluator {
     check: ConfiguredCheck,
   ): RuleCheckResult | Promise<RuleCheckResult> {
     const prepared = this.#prepareNamed(check, check)
-    if (prepared.type === 'counted') return this.verdicts.adjust(action, prepared)
+    if (prepared.type === 'counted') {
+      const request = { ...prepared.request, ageMs: check.ageMs }
+      return this.verdicts.adjust(action, { ...prepared, request })
+    }
     return prepared.type === 'answered' ? prepared.answer : prepared
   }
 

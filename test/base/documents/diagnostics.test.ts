@@ -353,12 +353,6 @@ const ERRORS: readonly [code: DiagnosticCode, lines: Lines, place: string, fix: 
     ': remove it, or lower its rate or burst',
   ],
   [
-    'drain_empties_long_limit',
-    rule('drain_on_deny: true\n    limits: [{ rate: 1/s }, { rate: 1000/day }]'),
-    `${AT}:4:20`,
-    ': move the long limit to a rule without drain_on_deny',
-  ],
-  [
     'regions_not_leased',
     rule(`${ONE}\n    regions: lease`),
     `${AT}:5:14`,

@@ -4,7 +4,7 @@ import { differenceOf } from '../../model/expected-answer.ts'
 import { hasPermitsAndOthers, isPermits } from '../../model/limit.ts'
 import { exactly, least, type Range } from '../../model/usage-log.ts'
 import { type Account, blockMsOf, CACHE_MS, freeOf, remainingOf } from './rule-ledger.ts'
-import { BLOCK_MS, NODES, PACE, WAIT_MS } from './sequence.ts'
+import { NODES, PACE, WAIT_MS } from './sequence.ts'
 
 /** A request to the accounts of one or two rules. The first is `main`. */
 export interface Request {
@@ -203,12 +203,10 @@ export class Verdict {
     const { rule, counters, limits } = account
     const { cost, isHeld, isReport, side } = this.#request
     if (isAdmitted) this.#take(account, exactly(cost))
-    // The documentation does not say if a drain comes before the hits of a report, or after them.
-    else if (isReport && rule.properties.drain_on_deny) this.#enterDrainingReport(account)
     else {
       // A held check can wait for permits, and in a split the side may have no owner.
       const isCertain = side === undefined && !(isHeld && limits.some(isPermits))
-      this.features.push(...rule.punish(account, cost, isCertain))
+      this.features.push(...rule.punish(account, cost, isCertain, isReport === true))
       const permits = { min: 0, max: hasPermitsAndOthers(limits) ? cost : 0 }
       if (isReport) rule.charge(account, exactly(cost), permits)
     }
@@ -218,16 +216,6 @@ export class Verdict {
     if (!rule.properties.leases || !this.#request.isInSeries) return
     // A node gets as many tokens in advance as it was asked for.
     for (const counter of counters) counter.lease(cost, this.#nowMs)
-  }
-
-  #enterDrainingReport(account: Account): void {
-    const { cost } = this.#request
-    const left = Math.max(0, freeOf(account).max)
-    const permits = { min: 0, max: cost + left }
-    account.rule.charge(account, { min: cost, max: cost + left }, permits)
-    for (const counter of account.counters) counter.drain(false, this.#nowMs)
-    if (account.rule.properties.block === undefined) return
-    account.block.untilMs = { ...account.block.untilMs, max: this.#nowMs + BLOCK_MS }
   }
 
   #take({ counters }: Account, cost: { min: number; max: number }): void {

@@ -49,7 +49,6 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   ],
   'post /v1/reserve': [
     'The `reservation` has about 80 characters, more for long keys or several steps. It is absent if nothing was taken.',
-    'For a concurrency limit, `forMs` cannot exceed its `expires`.',
   ],
   'post /v1/settle': [
     'The answer is that of a check with cost 0, under the present limits of the key in the tier of the reservation. It lists the steps that had taken tokens.',
@@ -64,6 +63,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
     'A page can be shorter than `limit`. Only limits with the origin `run_time` can be deleted.',
   ],
   'post /api/v1/rate-limits': [
+    'A blocked key stays blocked, and gets the limits in `afterwards`. DELETE ends the block.',
     'Status 202: no other member has confirmed the change yet. Limits for an IPv4 address also apply to its /32.',
     'With If-Match, the limits must still have a version that the header lists; a weak tag never matches. With `If-None-Match: *`, no limits may exist. Otherwise the status is 412.',
   ],
@@ -130,7 +130,8 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     node: 'the name of the node that answers',
     delayMs: 'for a leaky bucket or a slot: how long to wait before the work',
     adapt: 'for an adaptive limit: the percent of `limit` that applies',
-    permit: 'a permit of a concurrency limit was taken: refund or settle it after the work',
+    permit:
+      'a permit of a concurrency limit was taken: after the work, refund it with `ageMs`, or settle it',
     blockedByPlan:
       'the limit of 0 is not set for the key or its network, and other keys can have other limits',
     used: 'the tokens in use of the limit that `limit` describes',

@@ -25,7 +25,7 @@ export interface LimitView {
   readonly tier?: string
   readonly limits?: unknown
   readonly billing_day?: string
-  /** What applies when the limits of a key expire. Absent: the rules file. */
+  /** What applies when the limits of a key expire or are removed. Absent: the rules file. */
   readonly afterwards?: readonly LaterLimits[]
   readonly reason: string
   readonly author: string

@@ -41,7 +41,7 @@ const ROWS: readonly (readonly [settings: string, results: string])[] = [
   ['overshoot: 2000, cost: 10', 'wwwwwwww..ww'],
   ['overshoot: 11, limits_from_request: true', '......ww..w.'],
   ['overshoot: 5, block: 1m', 'wwwwwwwwwwww'],
-  ['drain_on_deny: true', '....w.......'],
+  ['drain_on_deny: true', '............'],
   ['leases: true', '.....www....'],
   ['regions: lease', '.....www....'],
   ['on_partition: share', '............'],

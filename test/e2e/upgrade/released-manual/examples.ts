@@ -1,5 +1,6 @@
 import { expect, onTestFinished } from 'vitest'
 import { freePorts } from '../../../chaos/free-ports.ts'
+import { openClient } from '../../../support/http/test-servers.ts'
 import { lineOf } from '../../../support/manual/page-examples.ts'
 import { startNode, stopProcess } from '../../../support/processes/real-node.ts'
 import { type Bench, RULES } from './bench.ts'
@@ -10,7 +11,47 @@ import type { Listed } from './coverage.ts'
 
 const KUBERNETES = 'docs/operation/kubernetes.md'
 
+/** Runs functions that reserve tokens with the rules of the bench, and returns the result of `call`. */
+async function reserving(code: string, { node, files }: Bench, call: string): Promise<unknown> {
+  const body = code
+    .replace(/^(import|app\.listen|const client =).*|^export /gm, '')
+    .replace(/'(?:llm|provider)-(tokens|requests)'/g, "'$1'")
+    .replaceAll("'provider-pause'", "'api'")
+  const module = `export default (client, console) => {${body}; return ${call}}`
+  const { default: run } = await import(files.write('example.ts', module))
+  const fail = (error: unknown) => expect.unreachable(String(error))
+  return run(openClient([node.url]), { warn: fail })
+}
+
 const CHANGED: readonly Listed<Bench>[] = [
+  {
+    page: 'docs/tasks/recipes.md',
+    language: 'ts',
+    text: 'function summarise',
+    async run(code, bench) {
+      const model = 'const answer = (text: string) => ({ text, tokens: 9 })\n'
+      expect(await reserving(model + code, bench, "summarise('ada', 'short')")).toBe('short')
+    },
+  },
+  {
+    page: 'docs/tasks/provider-limits.md',
+    language: 'ts',
+    text: 'function callProvider',
+    async run(code, bench) {
+      const result = { usage: { total_tokens: 9 } }
+      const call = `callProvider(50, () => Response.json(${JSON.stringify(result)}))`
+      expect(await reserving(code, bench, call)).toEqual(result)
+    },
+  },
+  ...['--until 90d', '--until 1s'].map((text) => ({
+    page: 'docs/tasks/support.md',
+    language: 'sh',
+    text,
+    async run(code: string, bench: Bench) {
+      const line = code.replace('acme', 'suspended')
+      expect(await bench.shell(line, `--admin ${bench.node.admin}`)).toMatch(/"suspended".*until/)
+    },
+  })),
   {
     page: KUBERNETES,
     language: 'sh',
