@@ -8,7 +8,7 @@ import { DryRun, type DryRunResult, KEYS_MAX } from './dry-run.ts'
 
 /** Such rules are valid, but only for checks that name the rule and a key. */
 const RULES_WITHOUT_KEY =
-  'No rule has a key, so none applies to a request of a log: add for example key: "{ip/32,64}"'
+  'No rule has a key, so none applies to a request of a log: add for example key: "{ip}"'
 
 /** The warning for a log that has only the address of a proxy: all clients look like one. */
 const ONLY_PROXY = (address: string) =>

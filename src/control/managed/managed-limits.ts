@@ -218,7 +218,7 @@ export class ManagedLimits implements RunTimeLimits {
 
   idOf(target: Target): string {
     // A hash does not show its visitor, so it must be that of the visitor.
-    return this.#index.ids.idOf(target, this.rule(target.name), !this.hashesKeys)
+    return this.#index.ids.idToChange(target, this.rule(target.name), !this.hashesKeys)
   }
 
   /** The value to store for an entry with this id. */

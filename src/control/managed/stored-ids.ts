@@ -1,3 +1,4 @@
+import { addressOfNetwork } from '../../rules/matching/ip-address.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import { isKeyEntry, type KeyedRule, parseEntry, type Target, targetOf } from './limit-entry.ts'
 import type { LimitIds } from './limit-ids.ts'
@@ -27,9 +28,20 @@ export class StoredIds {
     const exact = this.#ids.exactIdOf(target, rule)
     const related = this.#related.get(id)
     if (exact === undefined && related === undefined) return id
-    const isStored = (one: string) => typeof this.#store.get(one)?.value === 'string'
+    const isStored = (one: string) => this.#isStored(one)
     const stored = [exact ?? id, id].find(isStored) ?? related?.find(isStored)
     return stored ?? (isExact ? exact : undefined) ?? id
+  }
+
+  /** The id that a change gets. That of `192.0.2.3/32` changes the limits of `192.0.2.3`, which have precedence. */
+  idToChange(target: Target, rule: KeyedRule, isExact: boolean): string {
+    const key = target.key === undefined ? undefined : addressOfNetwork(target.key)
+    const ofAddress = key && this.idOf({ ...target, key }, rule)
+    return ofAddress && this.#isStored(ofAddress) ? ofAddress : this.idOf(target, rule, isExact)
+  }
+
+  #isStored(id: string): boolean {
+    return typeof this.#store.get(id)?.value === 'string'
   }
 
   /** Call it for each write. Returns the ids whose keys may now have other limits. */

@@ -25,19 +25,15 @@ export function addressOfNetwork(key: string): string | undefined {
  * How the IPv6 addresses of visitors begin: public and local networks, loopback, and IPv4 in IPv6. Ids such
  * as `12::34`, or the eight bytes of a device in `20:00:00:25:b5:00:00:0f`, only look like addresses.
  */
-const VISITOR_IPV6 = /^\[?(?:[23f][\da-f]{3}:[\da-f]{0,4}:|::(?:1(?:$|\])|ffff:)|(?:0+:){5})/i
-
-/** Whether `visitorKey` may change the text. Fast enough for each check. */
-export function mayBeIpv6(text: unknown): boolean {
-  return typeof text === 'string' && VISITOR_IPV6.test(text)
-}
+export const VISITOR_IPV6 =
+  /^\[?(?:[23f][\da-f]{3}:[\da-f]{0,4}:|::(?:1(?:$|\])|ffff:)|(?:0+:){5})/i
 
 /**
  * An address counts as its visitor: IPv6 as its network `2001:db8::/64`, and IPv4 in IPv6 as `192.0.2.3`.
  * All other text stays as it is.
  */
 export function visitorKey(text: string, prefix?: PrefixLengths): string {
-  if (!mayBeIpv6(text)) return text
+  if (!VISITOR_IPV6.test(text)) return text
   const address = IN_BRACKETS.exec(text)?.[1] ?? text
   const network = isIP(address) === 6 && canonicalAddress(address, prefix ?? CLIENT_PREFIX)
   if (!network) return text

@@ -6,7 +6,7 @@ import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
 import { canonicalHost } from './host-name.ts'
 import { canonicalMethod } from './http-method.ts'
-import { canonicalAddress, mayBeIpv6, type PrefixLengths, visitorKey } from './ip-address.ts'
+import { canonicalAddress, type PrefixLengths, VISITOR_IPV6, visitorKey } from './ip-address.ts'
 import type { RequestFacts } from './request-facts.ts'
 import { canonicalPath } from './url-path.ts'
 
@@ -197,11 +197,20 @@ export function expandKey(
   return { type: 'key', key, exactKey: encodeKey(expansion.exactKey, isFallback) }
 }
 
-/** The key under which a rule counts one that a check names. It differs only for IPv6 addresses. */
+/** Whether `countedKey` may differ from the key. Fast enough for each check. */
+export function mayHaveSpellings(key: unknown): boolean {
+  return typeof key === 'string' && (key.startsWith('/') || VISITOR_IPV6.test(key))
+}
+
+/**
+ * The key under which a rule counts one that a check names. It differs only for an IPv6 address, and for a
+ * path if the rule counts by paths.
+ */
 export function countedKey(rule: KeyForm, key: string): string {
-  if (!mayBeIpv6(key) || rule.hasExactKeys) return key
+  if (!mayHaveSpellings(key) || rule.hasExactKeys) return key
   const variable = onlyVariable(rule)
   if (variable?.type === 'host') return key
+  if (variable?.type === 'path' && key.startsWith('/')) return countedValue(variable, key)
   return visitorKey(key, variable && 'prefix' in variable ? variable.prefix : undefined)
 }
 
@@ -209,9 +218,19 @@ export function countedKey(rule: KeyForm, key: string): string {
 export function canonicalKey(rule: KeyForm, key: string): string {
   const variable = onlyVariable(rule)
   const counted = countedKey(rule, key)
-  const exact = variable && exactValue(variable, counted)
-  if (variable === undefined || exact === undefined) return counted
+  if (variable === undefined) return withCountedPath(rule, counted)
+  const exact = exactValue(variable, counted)
+  if (exact === undefined) return counted
   return rule.hasExactKeys ? exact : countedValue(variable, exact)
+}
+
+/** `GET:/reports` for `GET:/Reports/`, if the template ends with a loose path. */
+function withCountedPath({ key: template }: KeyForm, key: string): string {
+  const [before, last] = template?.parts.slice(-2) ?? []
+  if (typeof before !== 'string' || typeof last !== 'object' || last.type !== 'path') return key
+  const at = key.indexOf(`${before}/`)
+  const start = at + before.length
+  return at < 0 ? key : key.slice(0, start) + countedValue(last, key.slice(start))
 }
 
 /** The same without the grouping of addresses and paths. */

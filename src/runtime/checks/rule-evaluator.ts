@@ -26,7 +26,7 @@ import {
   type Verdict,
   VerdictMaker,
 } from '../../rules/evaluation/verdict-maker.ts'
-import { mayBeIpv6 } from '../../rules/matching/ip-address.ts'
+import { mayHaveSpellings } from '../../rules/matching/key-template.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
@@ -161,11 +161,13 @@ export class RuleEvaluator {
 
   /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
-    if (!('rule' in input) || isJoint(input) || mayBeIpv6(input.key)) return undefined
+    if (!('rule' in input) || isJoint(input)) return undefined
     if (input.limits !== undefined || input.configured || input.usage) return undefined
     // The counter gets the check itself, in which a program may have any field.
     if ((input as CheckRequest).account !== undefined) return undefined
-    const cost = this.book.simpleCost(input.rule)
+    const { rule, key } = input
+    if (mayHaveSpellings(key) && this.book.countedKey(rule, key) !== key) return undefined
+    const cost = this.book.simpleCost(rule)
     return cost === undefined ? undefined : withDefaultCost(input, cost)
   }
 

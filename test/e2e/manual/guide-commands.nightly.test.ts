@@ -89,7 +89,7 @@ test('a trial replays a log, and compares decisions', async (context) => {
   expect(headings).toHaveLength(2)
   for (const heading of headings) expect(compared).toContain(shapeOf(heading))
 
-  shell.files.write('rules.yaml', `${rules}    key: "{ip/32,64}"\n`)
+  shell.files.write('rules.yaml', `${rules}    key: "{ip}"\n`)
   shell.files.write('access.log', LOG_LINE.repeat(101) + LOG_LINE.replace(' 200 ', ' 429 '))
   const replay = session(example(page, 'text', 'weir rules replay'))
   expect(shapeOf(await shell.run(replay.command))).toContain(

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { createValueDocument } from '../../../src/base/documents/yaml-value.ts'
+import { GrantEditor } from '../../../src/control/managed/grants/grant-editor.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
+import { findBucketLimits } from '../../../src/protocols/envoy/quotas/bucket-limits.ts'
 import { addConfig, NO_RULES } from '../../../src/rules/envoy/envoy-rules.ts'
 import { compileConfig } from '../../../src/rules/envoy/load-config.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
@@ -163,6 +165,38 @@ describe('the block of an address blocks its visitor', () => {
   )
 })
 
+test('a path is reset in any spelling', async () => {
+  const node = nodeWith({ key: '{path}' })
+  ask(node, { path: '/reports' })
+  await node.adjust('reset', { rule: 'r', key: '/Reports/', cost: 0 })
+  expect([name(node, '/REPORTS').remaining, ask(node, { path: '/reports' }).remaining]).toEqual([
+    4, 3,
+  ])
+})
+
+test.for([
+  ['192.0.2.3', '192.0.2.3/32'],
+  ['192.0.2.3/32', '192.0.2.3'],
+  ['2001:db8::8', '2001:db8::/64'],
+  ['2001:db8::/64', '2001:db8::8'],
+  ['2001:db8::8', '2001:db8::9'],
+] as const)('a visitor with limits for %s is blocked as %s', async ([first, second]) => {
+  const node = nodeWith({})
+  const editor = new LimitEditor(memoryLimits(node))
+  await editor.set({ rule: 'r', key: first, limits: [{ rate: '9/h' }] }, ABOUT)
+  expect(name(node, second).limit).toBe(9)
+  await editor.set({ rule: 'r', key: second, limits: BLOCK }, ABOUT)
+  expect([first, second].map((key) => name(node, key).reason)).toEqual(['blocked', 'blocked'])
+})
+
+test('a node that stores only hashes blocks the visitor, too', async () => {
+  const node = nodeWith({})
+  const limits = Object.assign(memoryLimits(node), { hashesKeys: true })
+  const entry = { rule: 'r', key: '2001:db8::8', limits: BLOCK }
+  expect(await new LimitEditor(limits).set(entry, ABOUT)).toHaveProperty('limit.key_hash')
+  expect(name(node, '2001:db8::/64').reason).toBe('blocked')
+})
+
 describe('limits that are stored under the id of one spelling', () => {
   async function nodeWithStored(rule: object, entries: Record<string, string>, hashes = false) {
     const node = nodeWith(rule)
@@ -205,7 +239,8 @@ test.for([
   ['{ip}', '2001:db8::/120', { ip: '2001:db8::8' }],
   ['{ip}', '2001:db8::*', { ip: '2001:db8::8' }],
   ['{path}', '/Reports/*', { path: '/reports/A/' }],
-  ['{method}:{path}', 'GET:/Reports', { method: 'GET', path: '/Reports' }],
+  ['{method}:{path}', 'GET:/Reports', { method: 'GET', path: '/REPORTS/' }],
+  ['{ip}:{path}', '*:/Reports/*', { ip: '2001:db8::8', path: '/REPORTS/a' }],
   ['{method}:{ip}', 'GET:2001:db8::8', { method: 'GET', ip: '2001:db8::8' }],
 ] as const)('under %s, the override of %s applies to %j', ([template, key, facts]) => {
   const node = nodeWith({ key: template }, [{ rule: 'r', key, limits: [{ rate: '9/h' }] }])
@@ -273,6 +308,27 @@ describe('a quota is also counted under the exact spelling', () => {
     expect(admitted(NETWORK.map(() => ask(node, { ip: key })))).toBe(10)
     await node.adjust('reset', { rule: 'r', key: text, cost: 0 })
     expect(admitted(NETWORK.map(() => ask(node, { ip: key })))).toBe(10)
+  })
+
+  test('and a grant raises both, once for all addresses of the visitor', async () => {
+    const node = nodeWith(MONTHLY)
+    const editor = new GrantEditor(memoryLimits(node), node.driver)
+    for (const text of [key, '2001:db8::9'])
+      await editor.grant({ rule: 'r', key: text, id: 'ticket-1', amount: 3 }, ABOUT)
+    expect(admitted(NETWORK.map(() => ask(node, { ip: key })))).toBe(13)
+  })
+
+  test('and Envoy refunds both, and gets its quota from both', async () => {
+    const match = { domain: 'shop', descriptor: { remote_address: '*' } }
+    const node = nodeWith({ ...MONTHLY, match, key: '{descriptor.remote_address}' })
+    const entries = [{ key: 'remote_address', value: key }]
+    for (const more of [{ hitsAddend: 5 }, { hitsAddend: 2, isNegativeHits: true }]) {
+      const call = { domain: 'shop', descriptors: [{ entries, ...more }], hitsAddend: 0 }
+      await node.envoyLimits().shouldRateLimit(call)
+    }
+    expect(left(node)).toEqual([7, 7])
+    const { limits } = findBucketLimits(node.book, 'shop', entries, false, node.nowMs)
+    expect(limits).toMatchObject([{ key: '2001:db8::/64' }, { key }])
   })
 
   test('and the usage shows the larger count, not the sum', async () => {

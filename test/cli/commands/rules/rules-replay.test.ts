@@ -145,7 +145,7 @@ it('weir rules replay says that rules without a key apply to no request', async 
   expect(await run(['rules', 'replay', ...paths], terminal)).toBe('ok')
   expect(terminal.printed).toEqual([
     '1 request, 0 would have been denied, 1 matches no rule',
-    'No rule has a key, so none applies to a request of a log: add for example key: "{ip/32,64}"',
+    'No rule has a key, so none applies to a request of a log: add for example key: "{ip}"',
   ])
 })
 

@@ -34,7 +34,7 @@ describe('the address of the client', () => {
 
   test.each([
     ['x-forwarded-for', '203.0.113.7:51234', '203.0.113.7'],
-    ['x-forwarded-for', '[2001:DB8::1]:443', '2001:db8::1'],
+    ['x-forwarded-for', '[2001:DB8::1]:443', '2001:db8::/64'],
     ['x-forwarded-for', '"203.0.113.7"', '203.0.113.7'],
     ['x-forwarded-for', '::ffff:203.0.113.7', '203.0.113.7'],
     ['x-forwarded-for', '10.9.9.9, 203.0.113.7:1, 127.0.0.1:2', '203.0.113.7'],
@@ -43,12 +43,12 @@ describe('the address of the client', () => {
     ['x-forwarded-for', '10.9.9.9, unknown', '127.0.0.1'],
     ['x-forwarded-for', '', '127.0.0.1'],
     ['forwarded', 'for=203.0.113.7', '203.0.113.7'],
-    ['forwarded', 'For="[2001:db8:cafe::17]:4711";proto=https', '2001:db8:cafe::17'],
+    ['forwarded', 'For="[2001:db8:cafe::17]:4711";proto=https', '2001:db8:cafe::/64'],
     ['forwarded', 'by=10.0.0.1;for=10.9.9.9, proto=http;for="203.0.113.7:80"', '203.0.113.7'],
     ['forwarded', 'for=_hidden', '127.0.0.1'],
     ['forwarded', 'proto=https', '127.0.0.1'],
     // The client opens a quote to hide what the proxy adds.
-    ['forwarded', 'for=10.9.9.9;x=", for="[2001:db8::1]"', '2001:db8::1'],
+    ['forwarded', 'for=10.9.9.9;x=", for="[2001:db8::1]"', '2001:db8::/64'],
   ])('in %s: %s is %s', async (header, value, address) => {
     expect(await ofClient(header, value)).toEqual({ [address]: 1 })
   })
@@ -124,7 +124,7 @@ describe('the path, method and host', () => {
       'x-forwarded-uri': Buffer.from(path).toString('latin1'),
     }))
     const rule = { match: { path: '/Übersicht' }, key: '{path}' }
-    expect(await countsOf(rule, requests)).toEqual({ '/%C3%9Cbersicht': 4 })
+    expect(await countsOf(rule, requests)).toEqual({ '/%C3%BCbersicht': 4 })
   })
 
   test.each([
