@@ -27,7 +27,7 @@ import { UsageHistory, type UsageHistoryOptions } from './usage/usage-history.ts
 const BEHIND_SEEDS = 'the nodes behind unreached seeds'
 
 export interface KeyInsightDependencies {
-  readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'idOf' | 'ids' | 'nowMs'>
+  readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'ids' | 'nowMs' | 'rule'>
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly self: { readonly id: string; readonly name: string }
   readonly log: Logger
@@ -74,7 +74,7 @@ export class KeyInsight implements CheckObserver {
     const { limits, queries, self, log, timeline, usage, keysOf, logsKeys = false } = dependencies
     const { ids, hashesKeys, nowMs } = limits
     const hashOf = (name: string, key: string) =>
-      ids.hashOf(limits.idOf({ kind: 'key', name, key }))
+      ids.hashOf(ids.idOf({ kind: 'key', name, key }, limits.rule(name)))
     const book = () => limits.book
     const isHash = (key: string) => ids.isHash(key)
     const nameOf = (counter: string, key: string) =>
