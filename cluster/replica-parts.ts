@@ -49,13 +49,13 @@ export function createParts(
 ) {
   const members = createMemberParts(self, dependencies, options, nowMs)
   const replication = createReplicationParts(members, options, nowMs)
-  const { membership, regions, forwarder, zones } = members
+  const { membership, regions, forwarder } = members
   const routeSelector = new RouteSelector(membership, regions, forwarder)
   const all = { ...members, ...replication, routeSelector, keyQueues: new KeyQueues() }
   return {
     ...all,
     requestRouter: new RequestRouter(all),
-    reachability: new Reachability(membership, () => forwarder.unresponsivePeers(), zones),
+    reachability: new Reachability(membership, () => forwarder.unresponsivePeers()),
     tickSchedule: new TickSchedule(all, nowMs),
   }
 }

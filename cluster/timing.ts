@@ -56,11 +56,8 @@ const RELAY_INTERVALS = 1
  */
 export const SUSPECT_MISSED_HEARTBEATS = 3
 export const SUSPICION_TIMEOUT_MS = 3_000
-/**
- * A majority enforces the full limit again only after a partition has lasted this long. Before
- * that, the cause may be a crash.
- */
-export const PARTITION_HOLD_MS = 10_000
+/** A member that has closed its links must stay silent for this long before that is evidence of its death. */
+export const CLOSED_HOLD_MS = 10_000
 /** How long a node that has left waits until its counts are handed over. */
 export const HAND_OVER_MS_MAX = 15_000
 /** Default time after which a dead or left member is forgotten and no longer dialled. */

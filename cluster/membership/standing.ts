@@ -43,7 +43,7 @@ export const STANDINGS = {
   unreachable: { isInRing: true, vote: 'absent', isNode: true },
   /** Declared dead after a silence. It may still run behind a split. */
   missing: { isInRing: false, vote: 'absent', isNode: true },
-  /** Missing, with evidence that this node doubts. Only the policies `majority` and `fair` act on it. */
+  /** Missing, with evidence that this node doubts. Only the policy `fair` acts on it. */
   'presumed ended': { isInRing: false, vote: 'absent', isNode: true },
   /** Back in a large cluster. Owners keep to their shares until its counts have arrived. */
   returning: { isInRing: true, vote: 'absent', isNode: true },

@@ -1,5 +1,5 @@
 import { ALLOTMENT_MS } from '../regions/resource-limits.ts'
-import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from '../timing.ts'
+import { heartbeatTimeoutMs, SUSPECT_MISSED_HEARTBEATS } from '../timing.ts'
 
 /**
  * What one side of a network partition may admit.
@@ -9,19 +9,18 @@ import { heartbeatTimeoutMs, PARTITION_HOLD_MS, SUSPECT_MISSED_HEARTBEATS } from
  * itself and enforce the full limit. Nodes that join or leave a side do not change its weight:
  * see `Votes`.
  *
- * | policy     | until the hold has passed | afterwards                                         |
- * |------------|---------------------------|----------------------------------------------------|
- * | `majority` | share W                   | full for the side with more than half, else W      |
- * | `share`    | share W                   | share W                                            |
- * | `open`     | full                      | full                                               |
- * | `closed`   | nothing without a majority, else full                                          ||
- * | `fair`     | full, but share W for keys that have run into a limit                          ||
+ * | policy   | a side admits                                         |
+ * |----------|-------------------------------------------------------|
+ * | `fair`   | the full limit, but share W for keys that run into it |
+ * | `share`  | share W                                               |
+ * | `open`   | the full limit                                        |
+ * | `closed` | the full limit with a majority, otherwise nothing     |
  *
  * Under `fair`, a majority that misses only one member has the full limit for all keys, because that member
  * is nearly always a lost machine. Members that a majority has outvoted count as replaced: they are neither
  * missed nor part of a share.
  */
-export type PartitionPolicy = 'majority' | 'share' | 'open' | 'closed' | 'fair'
+export type PartitionPolicy = 'fair' | 'share' | 'open' | 'closed'
 
 /** A share of the limit: `reached` of `members` parts. */
 export interface PartitionShare {
@@ -45,9 +44,7 @@ export interface ReachableMembers {
   }
   /** How many of the unreached members are outvoted. Default: none. */
   readonly outvoted?: number
-  /** Default: `PARTITION_HOLD_MS`. */
-  readonly holdMs?: number
-  /** True if all unreached members are `presumed ended`. `majority` and `fair` then act like `open`. */
+  /** True if all unreached members are `presumed ended`. `fair` then acts like `open`. */
   readonly arePresumedEnded?: boolean
 }
 
@@ -66,12 +63,10 @@ export type PartitionLimit =
   | { readonly type: 'closed' }
 
 export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers): PartitionLimit {
-  const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
+  const { reached, members, votes } = reach
   if (reached >= members) return { type: 'unpartitioned' }
   const weight = votes?.share ?? { reached, members }
   const isAboveHalf = weight.reached * 2 > weight.members
-  const hasMajority = votes?.hasMajority ?? isAboveHalf
-  const share = { type: 'share', share: weight } as const
   switch (policy) {
     case 'open':
       return { type: 'full' }
@@ -79,15 +74,13 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
       // Outvoted members count: they could form a second majority when the split moves.
       return isAboveHalf ? { type: 'full' } : { type: 'closed' }
     case 'share':
-      return share
+      return { type: 'share', share: weight }
     case 'fair': {
+      const hasMajority = votes?.hasMajority ?? isAboveHalf
       const missed = members - reached - (reach.outvoted ?? 0)
       if (reach.arePresumedEnded || missed <= (hasMajority ? 1 : 0)) return { type: 'full' }
       return { type: 'fair', share: votes?.shareWithoutOutvoted ?? weight }
     }
-    case 'majority':
-      if (reach.arePresumedEnded) return { type: 'full' }
-      return hasMajority && partitionedForMs >= holdMs ? { type: 'full' } : share
   }
 }
 
@@ -122,7 +115,6 @@ export interface TokenRate {
  * intervals (2.5 in a large cluster) until a fallback treats silent peers as unreachable, and N members:
  *
  *     share, closed   (1 - 1/N)·(B + R·t) + unreached·R·s    admitted before it is noticed
- *     majority        the same + R/2·(T - hold)⁺             less than half continues beside the majority
  *     open, fair      unreached·(B + R·T)                    at worst, each unreached member is alone
  */
 export function overshootBound(
@@ -132,21 +124,16 @@ export function overshootBound(
   gossipIntervalMs: number,
   isLarge = false,
 ): number {
-  const { reached, members, partitionedForMs, votes, holdMs = PARTITION_HOLD_MS } = reach
+  const { reached, members, partitionedForMs } = reach
   const { tokensPerMs, burst } = rate
   const unreached = members - reached
-  const isOpen =
-    policy === 'open' || policy === 'fair' || (policy === 'majority' && reach.arePresumedEnded)
-  if (isOpen) return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
+  if (!isStrict(policy)) return Math.ceil(unreached * (burst + tokensPerMs * partitionedForMs))
   const suspectMs = (SUSPECT_MISSED_HEARTBEATS + 1) * gossipIntervalMs
   const silentMs = heartbeatTimeoutMs(gossipIntervalMs, isLarge)
   const beyondOwner = (members - 1) / members
-  const unnoticed =
-    beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs
-  const heldMs = policy === 'majority' ? Math.max(0, partitionedForMs - holdMs) : 0
-  // Outvoted members keep their shares, which may be more than half.
-  const minorities = votes?.hasMajority ? 1 - votes.share.reached / votes.share.members : 0
-  return Math.ceil(unnoticed + tokensPerMs * Math.max(1 / 2, minorities) * heldMs)
+  return Math.ceil(
+    beyondOwner * (burst + tokensPerMs * suspectMs) + unreached * tokensPerMs * silentMs,
+  )
 }
 
 /**

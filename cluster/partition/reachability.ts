@@ -2,14 +2,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import { isMajority, VOTE_PRECISION } from '../membership/votes.ts'
 import { isGone } from '../message.ts'
-import { Zones } from '../replication/zones.ts'
 import type { PartitionShare, ReachableMembers } from './partition-policy.ts'
-
-/**
- * `PARTITION_HOLD_MS` of a large cluster that misses only members of one zone. Longer: when one of
- * three zones fails, keys that use 80 % of their rate are refused.
- */
-const ZONE_HOLD_MS = 5_000
 
 /**
  * How much of the cluster this node reaches, for the partition policies. There are two views
@@ -20,14 +13,8 @@ export class Reachability {
   readonly #membership: Membership
   /** Peers that have not answered recently. */
   readonly #unresponsivePeers: () => readonly NodeId[]
-  readonly #zones: Zones
 
-  constructor(
-    membership: Membership,
-    unresponsivePeers: () => readonly NodeId[],
-    zones = new Zones(),
-  ) {
-    this.#zones = zones
+  constructor(membership: Membership, unresponsivePeers: () => readonly NodeId[]) {
     this.#membership = membership
     this.#unresponsivePeers = unresponsivePeers
   }
@@ -75,12 +62,11 @@ export class Reachability {
     return this.#weigh(counts, nowMs)
   }
 
-  /** Adds the hold, the votes and doubted evidence, if they are not as usual. */
+  /** Adds the votes and doubted evidence, if they are not as usual. */
   #weigh(counts: ReachableMembers, nowMs: number): ReachableMembers {
     const membership = this.#membership
     const unreachable = membership.unreachable(nowMs)
     if (unreachable.size === 0) return counts
-    const isZone = membership.mode.isLarge && this.#zones.areInOne(unreachable.keys())
     const votes = this.#votesOf(counts)
     const { outvotedCount: outvoted } = membership.votes
     const arePresumedEnded =
@@ -89,7 +75,6 @@ export class Reachability {
     return {
       ...counts,
       ...(arePresumedEnded && { arePresumedEnded }),
-      ...(isZone && { holdMs: ZONE_HOLD_MS }),
       ...(votes && { votes }),
       ...(outvoted > 0 && { outvoted }),
     }

@@ -43,9 +43,9 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
   readonly safetyMs: number
 }
 
-/** The policies for splits that treat all keys alike. */
-export const UNIFORM_POLICIES: readonly OnPartition[] = ['majority', 'share', 'open', 'closed']
-export const POLICIES: readonly OnPartition[] = [...UNIFORM_POLICIES, 'fair']
+export const POLICIES: readonly OnPartition[] = ['share', 'open', 'closed', 'fair']
+/** The policy of a simulated rule that names none. It has the tightest bounds, so the oracles notice most. */
+export const TIGHTEST_POLICY = 'share' satisfies OnPartition
 
 /** After this time all nodes of a new cluster have joined and hold the same state. */
 export const READY_MS = 4_000

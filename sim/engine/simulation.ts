@@ -431,6 +431,8 @@ export class Simulation implements HostObserver, FaultTarget {
         forwardTimeoutMs: options.forwardTimeoutMs ?? 150,
         joinsCluster: options.nodes > 1,
         copies: options.copies,
+        // As in the Helm chart.
+        seedsListAllNodes: true,
         isCongested: (peer) => (this.#hosts.get(peer)?.unreadBytes(id) ?? 0) > CONGESTED_BYTES,
         compactAfterMs: options.compactAfterMs,
         ...calendarOptionsOf(options.rules),

@@ -43,14 +43,14 @@ export const JOIN_AND_LEAVE_SCENARIOS: readonly Scenario[] = [
     ...gossipDelayBound,
     name: 'churn',
     description: 'three nodes join and two leave within 2 s',
-    setting: { nodes: 7, onPartition: 'majority' },
+    setting: { nodes: 7, onPartition: 'share' },
     experiment: hotKey((members) => ({ safetyMs: SAFETY_MS, faults: churn(members) })),
   },
   {
     ...gossipDelayBound,
     name: 'leave-to-dying-successor',
     description: 'the owner leaves, and its successor is killed during the ownership transfer',
-    setting: { nodes: 4, onPartition: 'majority' },
+    setting: { nodes: 4, onPartition: 'share' },
     experiment: hotKey((members) => ({
       safetyMs: SAFETY_MS,
       faults: [...ownerLeaves(members), { atMs: 4_001, type: 'kill', node: members[1] }],

@@ -8,7 +8,7 @@ import { splitInTwo, splitScenarios } from './splits.ts'
 /**
  * Too many members for each one to hold every key. The owner and its first two successors hold it.
  */
-const largeCluster: ClusterSetting = { nodes: 22, onPartition: 'majority' }
+const largeCluster: ClusterSetting = { nodes: 22, onPartition: 'share' }
 
 /**
  * Clusters in which only three nodes hold each key, with the same faults. The replicas of a key know
@@ -60,7 +60,7 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
   },
   {
     ...noOvershoot,
-    setting: { nodes: 13, onPartition: 'majority' },
+    setting: { nodes: 13, onPartition: 'share' },
     name: 'large-grow-and-shrink',
     description:
       'a cluster grows from 7 to 13 nodes and shrinks to 5: first all nodes hold the key, then three, then all',

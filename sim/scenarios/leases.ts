@@ -131,7 +131,7 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     description:
       'the owner and one node against one, for 5 s, while tokens are leased, and a flood begins',
     setting: threeNodes,
-    formula: `${SPLIT_FORMULAS.majority} + leases, leases = ${LEASED_FORMULA}`,
+    formula: `${SPLIT_FORMULAS.share} + leases, leases = ${LEASED_FORMULA}`,
     bound: (setting) =>
       (boundOfSplit(splitInTwo(2), SPLIT_MS / 1_000)(setting) * R) / DEMO_R + LEASED_TOKENS_MAX,
     experiment: leasedKey((members) => ({

@@ -89,7 +89,7 @@ export const OWNER_FAILURE_SCENARIOS: readonly Scenario[] = [
     name: 'pause-owner-in-burst',
     description:
       'the owner of an idle key stops for 1 s while 9 nodes get a burst, and clients wait for 20 ms',
-    setting: { nodes: 9, onPartition: 'majority' },
+    setting: { nodes: 9, onPartition: 'share' },
     experiment: hotKey(([node]) => ({
       faults: [{ atMs: FAULT_AT_MS, type: 'pause', node, forMs: 1_000 }],
       workload: [
@@ -126,7 +126,7 @@ export const OWNER_FAILURE_SCENARIOS: readonly Scenario[] = [
     ...unsentTokensBound,
     name: 'kill-owner-and-successor',
     description: 'the owner and its successor are killed at once',
-    setting: { nodes: 4, onPartition: 'majority' },
+    setting: { nodes: 4, onPartition: 'share' },
     experiment: hotKey((members) => ({ faults: killFirst(2, members) })),
   },
   {

@@ -95,7 +95,7 @@ export const QUOTA_SCENARIOS: readonly Scenario[] = [
   scenario('owner-lowers', 'only the file of the owner lowers the limit', 0, ([owner, other]) => ({
     envoyChanges: [envoy(1, other, R)],
     ruleChanges: [
-      { atMs: 8_000, node: owner, rule: { ...demoRule('majority'), limits: [bucket(R / 10, B)] } },
+      { atMs: 8_000, node: owner, rule: { ...demoRule('share'), limits: [bucket(R / 10, B)] } },
     ],
   })),
   scenario('adapt', 'a limit of 100/d is lowered to 10 %, and restored', 0, ([, other]) => ({

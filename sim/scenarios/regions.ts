@@ -1,7 +1,7 @@
 import { ALLOTMENT_MS } from '../../cluster/regions/resource-limits.ts'
 import { GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { LimitPolicy, OnPartition, Rule } from '../../src/core/limiter/policy.ts'
+import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { splitOvershoot } from '../checkers/model/documented-bounds.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
@@ -42,8 +42,6 @@ interface RegionOptions {
   readonly faults?: (regions: Regions) => readonly Fault[]
   /** Default: every region asks for the whole rate. */
   readonly workload?: (regions: Regions) => readonly Flow[]
-  /** Default: `majority`. */
-  readonly onPartition?: OnPartition
   readonly hasClockOffsets?: boolean
   /** What operators change. */
   readonly changes?: (regions: Regions, rule: Rule) => Partial<Experiment>
@@ -130,7 +128,7 @@ function scenario(
     description,
     setting: {
       nodes: Math.max(4, options.regions ?? 0),
-      onPartition: options.onPartition ?? 'majority',
+      onPartition: 'share',
     },
     ...bound,
     experiment: regionExperiment(options),
@@ -151,7 +149,6 @@ const AFTER_FAULT = { safetyMs: 16_000, workload: burstsFrom(FAULT_AT_MS, 16_000
 
 function cutFor(cutMs: number): RegionOptions {
   return {
-    onPartition: 'share',
     safetyMs: FAULT_AT_MS + cutMs + 2_000,
     faults: (regions) => cut(regions, FAULT_AT_MS, cutMs),
   }

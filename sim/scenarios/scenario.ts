@@ -23,8 +23,8 @@ export interface ClusterSetting {
   readonly onPartition: OnPartition
 }
 
-/** The cluster of most scenarios. */
-export const threeNodes: ClusterSetting = { nodes: 3, onPartition: 'majority' }
+/** The cluster of most scenarios. Under `fair`, most faults could add another burst to their bounds. */
+export const threeNodes: ClusterSetting = { nodes: 3, onPartition: 'share' }
 
 /** Rate in tokens per second and burst in tokens of most scenarios. */
 export const R = 100

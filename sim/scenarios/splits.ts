@@ -1,7 +1,6 @@
 import {
   GOSSIP_INTERVAL_MS,
   HEARTBEAT_TIMEOUT_INTERVALS,
-  PARTITION_HOLD_MS,
   SUSPECT_MISSED_HEARTBEATS,
 } from '../../cluster/timing.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -37,7 +36,6 @@ export function eachAlone(members: readonly NodeId[]): readonly (readonly NodeId
 /** Seconds until members suspect each other, and until a fallback considers a silent peer gone. */
 export const SUSPECT_S = ((SUSPECT_MISSED_HEARTBEATS + 1) * GOSSIP_INTERVAL_MS) / 1_000
 export const SILENT_S = (HEARTBEAT_TIMEOUT_INTERVALS * GOSSIP_INTERVAL_MS) / 1_000
-const HOLD_S = PARTITION_HOLD_MS / 1_000
 
 /**
  * Admissions before all nodes have detected the split, for P sides of N members. W is the weight of
@@ -48,7 +46,6 @@ const UNDETECTED_SPLIT_FORMULA = '(1 - W)(B + R·t) + ((P - 1)(1 - 1/N) - (1 - W
 export const SPLIT_FORMULAS: Readonly<Record<OnPartition, string>> = {
   share: UNDETECTED_SPLIT_FORMULA,
   closed: UNDETECTED_SPLIT_FORMULA,
-  majority: `${UNDETECTED_SPLIT_FORMULA} + (1 - W_maj)·R·(T - hold)`,
   open: '(P - 1)(B + R·T)',
   fair: '(P - 1)(B + R·T)',
 }
@@ -66,12 +63,7 @@ export function boundOfSplit(
     const otherShare = 1 - ownerSide / nodes
     const detectedS = Math.min(SUSPECT_S, splitS + GOSSIP_DELAY_S)
     const excessShare = others * (1 - 1 / nodes) - otherShare
-    const undetectedTokens =
-      otherShare * (B + R * detectedS) + excessShare * R * Math.min(silentS, splitS)
-    const largest = Math.max(...sizes)
-    const hasMajority = onPartition === 'majority' && largest * 2 > nodes
-    const majorityS = hasMajority ? Math.max(0, splitS - HOLD_S) : 0
-    return undetectedTokens + (1 - largest / nodes) * R * majorityS
+    return otherShare * (B + R * detectedS) + excessShare * R * Math.min(silentS, splitS)
   }
 }
 

@@ -2,12 +2,13 @@ import type { Random } from '../../cluster/random.ts'
 import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import type { EnvoyChange } from '../engine/envoys/envoys.ts'
-import { type Experiment, nodesOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
+import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Correction } from '../engine/workload/corrections.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { withFairPolicy } from './draw-fair.ts'
 import { drawFaults } from './draw-regions.ts'
+import { drawUniformPolicy } from './draw-rules.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
 const RULE = 'gateway'
@@ -81,7 +82,7 @@ function drawRule(hasRegions: boolean, random: Random): Rule {
   return {
     name: RULE,
     limits: pick(choices, random),
-    onPartition: pick(UNIFORM_POLICIES, random),
+    onPartition: drawUniformPolicy(random),
     acceptsLimits: true,
     leases: regions !== 'each' && chanceOneIn(3, random),
     ...(regions && { regions }),

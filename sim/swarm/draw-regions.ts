@@ -5,7 +5,7 @@ import { SETTLEMENT_RULE } from '../../src/core/limiter/adjustments/settlement.t
 import { AUTOMATIC_TOKENS_MIN, automaticTokensMax } from '../../src/core/limiter/leasing.ts'
 import { createLimit } from '../../src/core/limiter/limit.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
-import { type Experiment, nodesOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
+import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
@@ -18,7 +18,7 @@ import {
   withWaiting,
 } from './draw-features.ts'
 import { drawLimitChanges, withIndividualLimits } from './draw-limit-changes.ts'
-import { drawLimit } from './draw-rules.ts'
+import { drawLimit, drawUniformPolicy } from './draw-rules.ts'
 import { drawWorkload } from './draw-workload.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -130,7 +130,7 @@ function drawDividedRule(random: Random): Rule {
   return {
     name: RULE,
     limits: pick([[bucket], [bucket], [window], [bucket, window]], random),
-    onPartition: pick(UNIFORM_POLICIES, random),
+    onPartition: drawUniformPolicy(random),
     regions: 'lease',
   }
 }

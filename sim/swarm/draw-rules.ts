@@ -1,6 +1,11 @@
 import type { Random } from '../../cluster/random.ts'
-import type { Algorithm, LimitPolicy, Rate, Rule } from '../../src/core/limiter/policy.ts'
-import { UNIFORM_POLICIES } from '../engine/experiment.ts'
+import type {
+  Algorithm,
+  LimitPolicy,
+  OnPartition,
+  Rate,
+  Rule,
+} from '../../src/core/limiter/policy.ts'
 import { RepeatingCalendar } from '../engine/workload/repeating-calendar.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
@@ -43,7 +48,7 @@ const ALGORITHMS = [
 export function drawRules(random: Random): Rule[] {
   return Array.from({ length: randomInt(1, RULES_MAX, random) }, (_, index) => {
     const limits = Array.from({ length: chanceOneIn(4, random) ? 2 : 1 }, () => drawLimit(random))
-    return { name: `rule-${index + 1}`, limits, onPartition: pick(UNIFORM_POLICIES, random) }
+    return { name: `rule-${index + 1}`, limits, onPartition: drawUniformPolicy(random) }
   })
 }
 
@@ -94,4 +99,9 @@ function drawWindow(
       return { type, calendar: new RepeatingCalendar([periodMs, ...others]) }
     }
   }
+}
+
+/** A policy that treats all keys alike. Half of the rules get `share`, which can go wrong in most ways. */
+export function drawUniformPolicy(random: Random): OnPartition {
+  return pick(['share', 'share', 'open', 'closed'] as const, random)
 }

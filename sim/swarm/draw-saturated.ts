@@ -1,7 +1,7 @@
 import type { Random } from '../../cluster/random.ts'
 import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { ratePerMs } from '../checkers/model/meter.ts'
-import { type Experiment, keyHashHexOf, UNIFORM_POLICIES } from '../engine/experiment.ts'
+import { type Experiment, keyHashHexOf } from '../engine/experiment.ts'
 import { mixedStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { withFairPolicy } from './draw-fair.ts'
@@ -14,7 +14,7 @@ import {
   withWaiting,
 } from './draw-features.ts'
 import { withOvershoot } from './draw-overshoot.ts'
-import { drawAlgorithm } from './draw-rules.ts'
+import { drawAlgorithm, drawUniformPolicy } from './draw-rules.ts'
 import { drawOrigins } from './draw-workload.ts'
 import { overshootBoundOf } from './overshoot-bound.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
@@ -101,7 +101,7 @@ function drawRule(isPlain: boolean, random: Random): Rule {
   return {
     name: 'rule-1',
     limits: [drawAlgorithm(burst, pick(PERIODS_MS, random), random)],
-    onPartition: pick(UNIFORM_POLICIES, random),
+    onPartition: drawUniformPolicy(random),
     leases: !isPlain && chanceOneIn(4, random),
   }
 }

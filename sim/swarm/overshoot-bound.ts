@@ -19,6 +19,7 @@ import {
   isHashOf,
   nodesOf,
   READY_MS,
+  TIGHTEST_POLICY,
   waitMsMaxOf,
 } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
@@ -453,7 +454,7 @@ class FaultCost {
     const smallest = Math.min(...sides)
     const { nodes, gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#experiment
     const { regions } = this.#rule
-    const onPartition = regions === 'each' ? 'open' : (this.#rule.onPartition ?? 'majority')
+    const onPartition = regions === 'each' ? 'open' : (this.#rule.onPartition ?? TIGHTEST_POLICY)
     const splitBound = splitOvershoot(
       onPartition,
       {

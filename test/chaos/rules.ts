@@ -10,9 +10,8 @@ export const HALF: LimitPolicy = { rate: { count: R / 2, periodMs: 1_000 }, burs
 export function rulesText(changing: LimitPolicy = DEMO): string {
   return `version: 1
 rules:
-  - { name: demo, limits: [${limitText(DEMO)}] }
-  - { name: shared, on_partition: share, limits: [${limitText(DEMO)}] }
-  - { name: changing, limits: [${limitText(changing)}] }
+  - { name: demo, on_partition: share, limits: [${limitText(DEMO)}] }
+  - { name: changing, on_partition: share, limits: [${limitText(changing)}] }
   - { name: plenty, leases: false, limits: [{ rate: 1000000/s, burst: 1000000 }] }
 `
 }

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { PARTITION_HOLD_MS } from '../../cluster/timing.ts'
+import { CLOSED_HOLD_MS } from '../../cluster/timing.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { TcpProxy } from '../support/network/tcp-proxy.ts'
@@ -30,7 +30,7 @@ test('nodes whose proxies close all links and refuse new ones keep their limit',
   // A closed link would become evidence after the hold.
   const peers = () => all.flatMap((node) => node.status().members.filter(({ self }) => !self))
   const silenceMs = () => Math.min(...peers().map(({ heardMsAgo }) => heardMsAgo ?? 0))
-  await expect.poll(silenceMs).toBeGreaterThan(PARTITION_HOLD_MS + 2_000)
+  await expect.poll(silenceMs).toBeGreaterThan(CLOSED_HOLD_MS + 2_000)
   expect(sides()).toEqual(all.map(() => ({ reached: 1, members: 3 })))
   for (const node of all)
     expect(await node.check({ rule: 'demo', key: 'a' })).toMatchObject({ allowed: false })

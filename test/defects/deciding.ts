@@ -149,7 +149,7 @@ export const DECIDING: readonly Defect[] = [
         replace: 'if (replicas.length > 0) return replicas',
       },
     ],
-    scenarios: ['large-split-majority'],
+    scenarios: ['large-split-share'],
   },
   {
     name: 'bucket-kept-untold',

@@ -131,7 +131,7 @@ function storyOf({ nodes, cutOff, traffic }: DemoState): string {
   const down = nodes.filter(({ state }) => state === 'down').map(({ name }) => name)
   if (cutOff.length > 0) {
     const others = names.filter((name) => !cutOff.includes(name))
-    return `${listed(others)} cannot reach ${listed(cutOff)}. Under "on_partition: fair", as in the built-in rule, keys within their limit notice nothing. A greedy key gets a share of the limit on each side. If only one node is cut off, the majority keeps the whole limit.`
+    return `${listed(others)} cannot reach ${listed(cutOff)}. Under the default policy, keys within their limit notice nothing. A greedy key gets a share of the limit on each side. If only one node is cut off, the majority keeps the whole limit.`
   }
   if (down.length > 0) {
     return `${listed(down)} ${down.length === 1 ? 'is' : 'are'} down. The keys have moved to the running nodes, which know their counts from gossip.`

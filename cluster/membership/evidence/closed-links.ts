@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { PARTITION_HOLD_MS } from '../../timing.ts'
+import { CLOSED_HOLD_MS } from '../../timing.ts'
 import type { Membership } from '../membership.ts'
 
 /**
@@ -35,7 +35,7 @@ export class ClosedLinks {
   tick(nowMs: number): void {
     const membership = this.#membership
     for (const [peer, closedMs] of this.#closedMs) {
-      if (nowMs - closedMs < PARTITION_HOLD_MS) continue
+      if (nowMs - closedMs < CLOSED_HOLD_MS) continue
       const heardMs = membership.failureDetector.lastContactMs(peer) ?? nowMs
       const isSilent = heardMs <= closedMs + CLOSED_LINK_DOUBT_MS
       if (isSilent && membership.record(peer)?.state === 'suspect') continue

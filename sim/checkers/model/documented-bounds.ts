@@ -19,8 +19,6 @@ interface Split {
 /** t and s, in gossip intervals. */
 const NOTICED_INTERVALS = 4
 const SILENT_INTERVALS = 1.5
-/** After this time a majority applies the whole limit. */
-const MAJORITY_AFTER_MS = 10_000
 /** L. */
 export const ALLOTMENT_LIFE_MS = 6_000
 
@@ -36,11 +34,9 @@ export function splitOvershoot(
     return Math.ceil(others * (burst + tokensPerMs * partitionedForMs))
   const perInterval = tokensPerMs * gossipIntervalMs
   const othersShare = (members - 1) / members
-  const majorityMs = policy === 'majority' ? Math.max(0, partitionedForMs - MAJORITY_AFTER_MS) : 0
   return Math.ceil(
     othersShare * (burst + perInterval * NOTICED_INTERVALS) +
-      others * perInterval * SILENT_INTERVALS +
-      (tokensPerMs * majorityMs) / 2,
+      others * perInterval * SILENT_INTERVALS,
   )
 }
 

@@ -6,7 +6,7 @@ import type {
   LimitPolicy,
   Rule,
 } from '../../../src/core/limiter/policy.ts'
-import type { Experiment } from '../experiment.ts'
+import { type Experiment, TIGHTEST_POLICY } from '../experiment.ts'
 import { getOrCreate } from '../maps.ts'
 import type { LimitChange } from './individual-limits.ts'
 import type { RuleChange } from './operator-changes.ts'
@@ -67,7 +67,7 @@ export function restoreRules(rules: readonly Rule[], hasAutomaticLeases = false)
     const restored = {
       name: rule.name,
       limits: rule.limits.map(restoreLimit),
-      onPartition: rule.onPartition ?? 'majority',
+      onPartition: rule.onPartition ?? TIGHTEST_POLICY,
       leases: hasAutomaticLeases ? rule.leases : (rule.leases ?? false),
       regions: rule.regions,
       acceptsLimits: rule.acceptsLimits ?? false,

@@ -36,7 +36,7 @@ import {
 import { gossipOnly } from './architectures/gossip.ts'
 import { hierarchical } from './architectures/hierarchical.ts'
 import { centralStoreWithLeases } from './architectures/leases.ts'
-import { weirFair, weirMajority, weirShare } from './architectures/weir.ts'
+import { weirFair, weirShare } from './architectures/weir.ts'
 import { END_MS, LIMIT, OUTAGE, PHASE_NAMES, SPLIT } from './conditions.ts'
 import { drawArrivals, HONEST_KEY, HONEST_PER_S, HOT_KEY, HOT_PER_S } from './workload.ts'
 
@@ -50,14 +50,12 @@ const ARCHITECTURES: readonly Architecture[] = [
   replicatedStoreLocal,
   hierarchical,
   gossipOnly,
-  weirMajority,
   weirShare,
   weirFair,
 ]
 /** Architectures in the chart of admissions over time. There are not enough colours for all. */
 const PLOTTED: readonly Architecture[] = [
   weirFair,
-  weirMajority,
   weirShare,
   centralStoreOpen,
   centralStoreClosed,
@@ -65,7 +63,6 @@ const PLOTTED: readonly Architecture[] = [
 ]
 /** The formulas of the scenarios are for R = B = 100, as in the comparison. */
 const WEIR_POLICIES: ReadonlyMap<Architecture, OnPartition> = new Map([
-  [weirMajority, 'majority'],
   [weirShare, 'share'],
   [weirFair, 'fair'],
 ])
@@ -110,7 +107,7 @@ export const comparisonStudy: Study = {
     )
     return {
       title: 'Weir compared with other architectures',
-      lead: `${formatNumber(arrivals.length)} checks at ${nodes} servers within ${END_MS / 1_000} s. First the most important part fails for a while, and later the servers are split. A greedy customer requests ${HOT_PER_S} tokens per second at all servers. A customer within the limit requests ${HONEST_PER_S} at one server, which is on the smaller side. Without faults Weir is not better than a central store: both need one round trip. Architectures that always decide locally are faster. Figures of Weir that name no policy are those of its default, majority.`,
+      lead: `${formatNumber(arrivals.length)} checks at ${nodes} servers within ${END_MS / 1_000} s. First the most important part fails for a while, and later the servers are split. A greedy customer requests ${HOT_PER_S} tokens per second at all servers. A customer within the limit requests ${HONEST_PER_S} at one server, which is on the smaller side. Without faults Weir is not better than a central store: both need one round trip. Architectures that always decide locally are faster. Figures of Weir that name no policy are those of its default, fair.`,
       findings: findingsOf(runs),
       facts: factsOf(runs),
       figures: [
@@ -148,7 +145,7 @@ function findingsOf(runs: readonly ComparedRun[]): Finding[] {
 }
 
 function factsOf(runs: readonly ComparedRun[]): Fact[] {
-  const weir = runs.find(({ architecture }) => architecture === weirMajority) as ComparedRun
+  const weir = runs.find(({ architecture }) => architecture === weirFair) as ComparedRun
   const store = runs.find(({ architecture }) => architecture === centralStoreClosed) as ComparedRun
   return [
     {

@@ -1,6 +1,10 @@
 import type { Random } from '../../../cluster/random.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { OnPartition, Rule } from '../../../src/core/limiter/policy.ts'
+import {
+  DEFAULT_ON_PARTITION,
+  type OnPartition,
+  type Rule,
+} from '../../../src/core/limiter/policy.ts'
 import { isDraining } from '../../checkers/model/meter.ts'
 import { preferenceListOf, READY_MS } from '../../engine/experiment.ts'
 import type { FaultAction } from '../../engine/faults/fault.ts'
@@ -65,7 +69,7 @@ export function runFault(options: FaultRunOptions): FaultRun {
   const { cluster, seed, position, probes = [] } = options
   const { counter } = cluster.rule
   const { keysPerS = 0, splitMs } = cluster
-  const onPartition = options.onPartition ?? counter.onPartition ?? 'majority'
+  const onPartition = options.onPartition ?? counter.onPartition ?? DEFAULT_ON_PARTITION
   const rule: Rule = { ...counter, name: RULE_NAME, onPartition }
   const random = mixedStream(seed, 'forecast')
   const demand = drawDemand(cluster, random)

@@ -1,8 +1,8 @@
 import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
-import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type Rule } from '../../../src/core/limiter/policy.ts'
 import { formatNumber, formatPercent } from '../../charts/format-number.ts'
 import type { Delay } from '../../engine/network/network-path.ts'
-import { B, demoRule, R } from '../../scenarios/scenario.ts'
+import { B, bucket, demoRule, R } from '../../scenarios/scenario.ts'
 
 /** The user's cluster, for which a study makes a forecast. */
 export interface OwnCluster {
@@ -75,7 +75,7 @@ export interface KeyRequest {
 export const EXAMPLE_RULE: OwnRule = {
   label: 'an example rule',
   limitTexts: [`${R}/s burst ${B}`],
-  counter: demoRule('majority'),
+  counter: demoRule(DEFAULT_ON_PARTITION),
   cost: 1,
   notes: [],
 }
@@ -84,7 +84,7 @@ export const EXAMPLE_RULE: OwnRule = {
 export const FLEET_EXAMPLE_RULE: OwnRule = {
   ...EXAMPLE_RULE,
   limitTexts: ['10/s burst 10'],
-  counter: { name: 'demo', limits: [{ rate: { count: 10, periodMs: 1_000 }, burst: 10 }] },
+  counter: { ...EXAMPLE_RULE.counter, limits: [bucket(10, 10)] },
 }
 
 /** `the rule api of rules.yaml: 10/s burst 10 and 100/m burst 100`. */

@@ -62,8 +62,6 @@ interface Outcome {
 }
 
 const POLICY_TEXTS: Readonly<Record<OnPartition, string>> = {
-  majority:
-    'each side admits its share of the limit. After 10 s, a side with more than half of the nodes admits the whole limit.',
   share: 'each side admits its share of the limit.',
   closed: 'only a side with more than half of the nodes admits requests.',
   open: 'each side admits the whole limit.',
@@ -200,11 +198,10 @@ function labelOf({ name, isOwn }: Outcome): string {
   return isOwn ? `${name} (yours)` : name
 }
 
-function findingOf({ rule, demand }: OwnCluster, outcome: Outcome, who: string): Finding {
+function findingOf({ demand }: OwnCluster, outcome: Outcome, who: string): Finding {
   const { aboveLimitPercent, lostAtAllNodesPercent, lostAtOneNodePercent } = verdictOf(outcome)
   const isDefault = outcome.name === DEFAULT_ON_PARTITION
-  const isChosen = outcome.isOwn && rule.counter.onPartition !== undefined
-  const policy = isChosen ? 'your' : isDefault ? 'the default' : 'this'
+  const policy = outcome.isOwn ? 'your' : isDefault ? 'the default' : 'this'
   const loses =
     lostAtAllNodesPercent + lostAtOneNodePercent === 0
       ? 'none of its requests, even'
@@ -254,7 +251,7 @@ function healthyFindings({ rule, roundTripMs, loss }: OwnCluster, healthy: Outco
 function warnings(cluster: OwnCluster): string[] {
   const hasMajority = 2 * Math.max(...cluster.sides) > nodeCount(cluster)
   const ofEqualSides =
-    'No side has more than half of the nodes. So majority acts like share, and closed refuses everything once the split is noticed.'
+    'No side has more than half of the nodes. So closed refuses everything once the split is noticed.'
   const ofLongSplit = `After ${FORGET_AFTER_MS / 60_000} minutes the sides forget each other, and each admits the whole limit under every policy. Raise --forget-after-ms if splits can last that long.`
   return [
     ...networkWarnings(cluster),
@@ -338,7 +335,7 @@ function methodOf(cluster: OwnCluster, seeds: number): string[] {
     'Wrong refusals are the further requests that such a limiter would have admitted. So a key that gets its whole limit all the time has none, even if one side refuses everything.',
     `A key within its limit sends ${formatNumber(honest)} requests, ${formatPercent(HONEST_SHARE)} of a demand of 1x, and loses those that are refused. One such key asks all nodes, and another keeps to one node of the smallest side.`,
     ...demandMethod(cluster),
-    'A policy says what each side admits. share: its share of the limit. majority: the same, but after 10 s the side with most nodes admits the whole limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit. fair can admit a little more than open, because a node that takes a key over assumes the lowest usage that the counts allow.',
+    'A policy says what each side admits. share: its share of the limit. closed: nothing without a majority. open: the whole limit. fair: the whole limit, but only its share for a key that has run into the limit. fair can admit a little more than open, because a node that takes a key over assumes the lowest usage that the counts allow.',
     `Each policy runs with ${formatNumber(seeds)} ${seeds === 1 ? 'seed' : 'seeds'}; --seeds sets the number. The runs differ in the times of requests, and in the side that has the owner of the busiest key. The network has ${networkText(cluster)}.`,
     networkMethod(cluster),
   ]

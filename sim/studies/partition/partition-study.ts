@@ -1,5 +1,5 @@
 import type { PartitionLimit } from '../../../cluster/partition/partition-policy.ts'
-import type { OnPartition } from '../../../src/core/limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'
 import { barChart } from '../../charts/bar-chart.ts'
 import {
@@ -33,7 +33,7 @@ import {
   SPLIT_MS,
   type SplitRunOptions,
   type SplitRuns,
-  STANDINGS_MS,
+  STANDING_MS,
 } from './split-run.ts'
 
 /** Demand as a multiple of the limit. It overloads every side alone, so it tests the bounds. */
@@ -161,7 +161,10 @@ function findingsOf(
   const above = runs.map(({ overshoot }) => overshoot)
   const lost = runs.map(({ honest }) => honest.refused)
   const text = `${spreadText(above)} requests pass above the limit. The customer within the limit loses ${spreadText(lost)} of ${formatNumber(runs[0]?.honest.requested ?? 0)}. With a demand equal to the limit, ${spreadText(refused(even))} of ${formatNumber(even.requested)} are refused wrongly, or ${spreadText(refused(onOtherSide))} if all arrive at the side without the owner.`
-  return [{ subject: policy, text }, ...(allowedLoads.length > 1 ? policyAdvice('majority') : [])]
+  return [
+    { subject: policy, text },
+    ...(allowedLoads.length > 1 ? policyAdvice(DEFAULT_ON_PARTITION) : []),
+  ]
 }
 
 function factsOf(
@@ -169,7 +172,7 @@ function factsOf(
   allowedLoads: readonly AllowedLoadRuns[],
 ): Fact[] {
   const isShown = ({ policy }: { readonly policy: OnPartition }) =>
-    policy === 'majority' || allowedLoads.length === 1
+    policy === DEFAULT_ON_PARTITION || allowedLoads.length === 1
   return [
     ...overloads.filter(isShown).map(({ split, policy, run, bound }) => ({
       label: `tokens above the limit under ${policy}, ${split.name}; its bound is ${formatNumber(bound)}`,
@@ -235,7 +238,7 @@ function admittedCurve({ each }: SplitRuns): ReturnType<typeof curveOf> {
 function boundsTable(overloads: readonly OverloadRun[]): Table {
   const title = 'Bounds and measured overshoot'
   const caption =
-    'In tokens. W is the share of the N members on the side of the owner, W_maj on the largest side, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s (1.25 s above 8 nodes) until a fallback considers a silent peer gone, and T the duration of the split. The hold is 10 s, after which only a side with a majority adds to the overshoot. The last column counts the refused checks of the customer within the limit.'
+    'In tokens. W is the share of the N members on the side of the owner, P the number of sides, t = 2 s until members suspect each other, s = 0.75 s (1.25 s above 8 nodes) until a fallback considers a silent peer gone, and T the duration of the split. The last column counts the refused checks of the customer within the limit.'
   return tableOf({ title, caption }, overloads, {
     split: ({ split }) => split.name,
     policy: ({ policy }) => policy,
@@ -280,22 +283,16 @@ function refusalsTable(allowedLoads: readonly AllowedLoadRuns[]): Table {
 }
 
 function standingsTable(overloads: readonly OverloadRun[]): Table {
-  const [duringS, afterS] = STANDINGS_MS.map((ms) => ms / 1_000) as [number, number]
   const title = 'What each side may admit'
-  const caption = `By the nodes' own view of the split, ${duringS} s and ${afterS} s after it began.`
+  const caption = `By the nodes' own view of the split, ${STANDING_MS / 1_000} s after it began.`
   const sides = overloads.flatMap((one) =>
     ["the owner's", 'the other'].map((side) => ({ ...one, side })),
   )
-  const standingAt = (time: 0 | 1) => {
-    return ({ run, side }: { readonly run: SplitRuns; readonly side: string }) =>
-      formatStanding(run.standings[time]?.[side === "the owner's" ? 0 : 1])
-  }
   return tableOf({ title, caption }, sides, {
     split: ({ split }) => split.name,
     policy: ({ policy }) => policy,
     side: ({ side }) => side,
-    [`after ${duringS} s`]: standingAt(0),
-    [`after ${afterS} s`]: standingAt(1),
+    'may admit': ({ run, side }) => formatStanding(run.standings[side === "the owner's" ? 0 : 1]),
   })
 }
 

@@ -1,5 +1,4 @@
 import { type PartitionLimit, partitionLimit } from '../../../cluster/partition/partition-policy.ts'
-import { PARTITION_HOLD_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
 import type { Point } from '../../charts/axis.ts'
@@ -21,8 +20,8 @@ import { mean } from '../statistics.ts'
 export const SPLIT_AT_MS = 5_000
 export const SPLIT_MS = 30_000
 const RUN_END_MS = SPLIT_AT_MS + SPLIT_MS + 7_000
-/** When the limits of both sides are read: during the hold and after it. */
-export const STANDINGS_MS = [PARTITION_HOLD_MS / 2, PARTITION_HOLD_MS * 2] as const
+/** When the limits of both sides are read. */
+export const STANDING_MS = 20_000
 
 export interface SplitRunOptions {
   readonly seed: number
@@ -53,8 +52,8 @@ export interface SplitRun {
   readonly wrongOnOtherSide: number
   /** The checks of the customer within the limit, in the whole run. */
   readonly honest: { readonly requested: number; readonly refused: number }
-  /** At each of `STANDINGS_MS`: what the owner and the last node of the list may admit. */
-  readonly standings: readonly (readonly PartitionLimit[])[]
+  /** At `STANDING_MS`: what the owner and the last node of the list may admit. */
+  readonly standings: readonly PartitionLimit[]
 }
 
 const KEY = 'hot'
@@ -83,11 +82,9 @@ export function runSplit(options: SplitRunOptions): SplitRun {
   const honestChecks = options.hasHonestCustomer
     ? sendHonestChecks(world, rule.name, members.at(-1) as NodeId)
     : 0
-  const standings = STANDINGS_MS.map((ms) => {
-    world.runUntil(READY_MS + SPLIT_AT_MS + ms)
-    const read = [members[0], members.at(-1)] as [NodeId, NodeId]
-    return read.map((id) => standingOf(world, id, options.onPartition))
-  })
+  world.runUntil(READY_MS + SPLIT_AT_MS + STANDING_MS)
+  const read = [members[0], members.at(-1)] as [NodeId, NodeId]
+  const standings = read.map((id) => standingOf(world, id, options.onPartition))
   world.runUntil(READY_MS + RUN_END_MS + 1_000)
   const hotHash = world.keyHashHex(rule.name, KEY)
   const admissions = world.ledger.admittedChecks

@@ -44,7 +44,7 @@ export interface LimitPolicy {
 }
 
 /** What one side of a network partition may admit; see `cluster/partition/partition-policy.ts`. */
-export type OnPartition = 'majority' | 'share' | 'open' | 'closed' | 'fair'
+export type OnPartition = 'fair' | 'share' | 'open' | 'closed'
 
 export const DEFAULT_ON_PARTITION = 'fair' satisfies OnPartition
 

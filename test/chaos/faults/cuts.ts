@@ -6,12 +6,10 @@ import {
   SPLIT_FORMULAS,
   splitInTwo,
 } from '../../../sim/scenarios/splits.ts'
-import type { OnPartition } from '../../../src/core/limiter/policy.ts'
 import { nowMs } from '../check-record.ts'
 import type { NetworkLinks } from '../network-links.ts'
 import { asIn, type Fault, next, type Stage } from './fault.ts'
 
-/** Long enough for the majority to take the full limit again, which it does after 10 s. */
 const SPLIT_MS = 14_000
 const CUT_MS = 7_000
 const DELAY_MS = 100
@@ -19,26 +17,20 @@ const DELAY_MS = 100
 /** The network comes apart, or is slow. */
 export const CUTS: readonly Fault[] = [
   {
-    ...split(splitInTwo(1), 'majority'),
+    ...split(splitInTwo(1)),
     name: 'cut-owner',
     story:
       'the owner is cut off from all its peers for 7 s, both ways, by the proxies of its links',
     strike: (stage) => apart(stage, [[stage.owner], stage.successors], CUT_MS),
   },
   {
-    ...split(splitInTwo(2), 'majority'),
-    name: 'split-majority',
-    story: 'the owner and one node against one, for 14 s, under majority',
-    strike: (stage) => apart(stage, twoToOne(stage), SPLIT_MS),
-  },
-  {
-    ...split(splitInTwo(2), 'share'),
+    ...split(splitInTwo(2)),
     name: 'split-share',
     story: 'the owner and one node against one, for 14 s, under share',
     strike: (stage) => apart(stage, twoToOne(stage), SPLIT_MS),
   },
   {
-    ...split(splitInTwo(1), 'majority'),
+    ...split(splitInTwo(1)),
     on: 'cables',
     name: 'pull-cable',
     story: "the owner's link is down for 14 s, without an error: a network namespace each",
@@ -90,15 +82,12 @@ export const CUTS: readonly Fault[] = [
 ]
 
 /** A split lasts until everybody knows that it is over. */
-function split(
-  sides: Sides,
-  onPartition: Extract<OnPartition, 'majority' | 'share'>,
-): Pick<Fault, 'on' | 'rule' | 'formula' | 'bound'> {
+function split(sides: Sides): Pick<Fault, 'on' | 'rule' | 'formula' | 'bound'> {
   return {
     on: 'proxied',
-    rule: onPartition === 'share' ? 'shared' : 'demo',
-    formula: SPLIT_FORMULAS[onPartition],
-    bound: (lastedMs) => boundOfSplit(sides, lastedMs / 1_000)({ ...threeNodes, onPartition }),
+    rule: 'demo',
+    formula: SPLIT_FORMULAS.share,
+    bound: (lastedMs) => boundOfSplit(sides, lastedMs / 1_000)(threeNodes),
   }
 }
 

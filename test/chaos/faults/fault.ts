@@ -10,7 +10,7 @@ export interface Fault {
   /** What happens, in a few words. */
   readonly story: string
   readonly on: EnvironmentName
-  readonly rule: 'demo' | 'shared' | 'changing'
+  readonly rule: 'demo' | 'changing'
   /** The bound on the overshoot, in the symbols of docs/internals/proofs.md. */
   readonly formula: string
   /** The same in tokens, when what was done lasted so long. */
@@ -69,7 +69,7 @@ export const NODES: Readonly<Record<EnvironmentName, number>> = {
 /** The bound that a scenario of the simulator has in such a cluster. */
 export function asIn(
   name: string,
-  { nodes = 4, onPartition = 'majority' }: Partial<ClusterSetting> = {},
+  { nodes = 4, onPartition = 'share' }: Partial<ClusterSetting> = {},
 ) {
   const scenario = SCENARIOS.find((one) => one.name === name)
   if (scenario === undefined) throw new Error(`the simulator has no scenario ${name}`)

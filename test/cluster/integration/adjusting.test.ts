@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import { FIRST_HIT, limitBy, SLIDING } from '../../support/core/policies.ts'
-import type { VirtualCluster } from '../../support/core/virtual-cluster.ts'
+import { UNDER_SHARE, type VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey } from '../owned-key.ts'
 
 /**
  * Three nodes, and a key of the first that has just been used up. One token refills every 10 ms.
  */
-function clusterWithUsedUpKey(): { cluster: VirtualCluster; key: string } {
-  const { cluster, key } = clusterWithKey()
+function clusterWithUsedUpKey(options = {}): { cluster: VirtualCluster; key: string } {
+  const { cluster, key } = clusterWithKey(options)
   expect(cluster.check(n2, { key, cost: 100 }).allowed).toBe(true)
   return { cluster, key }
 }
@@ -38,7 +38,7 @@ describe('a refund', () => {
   })
 
   test('is known to the next decider when the owner has died', () => {
-    const { cluster, key } = clusterWithUsedUpKey()
+    const { cluster, key } = clusterWithUsedUpKey(UNDER_SHARE)
     cluster.adjust(n2, 'refund', { key, cost: 60 })
     cluster.kill(n1)
     const answer = cluster.check(n2, { key, cost: 0 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { GOSSIP_INTERVAL_MS, SUSPECT_MISSED_HEARTBEATS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'
-import { settledCluster, VirtualCluster } from '../../support/core/virtual-cluster.ts'
+import { settledCluster, UNDER_SHARE, VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
 /** Maximum duration of a check, whatever happens to the network. */
@@ -35,7 +35,7 @@ describe('a check (invariant 13)', () => {
   })
 
   it('says which share of its limit this side of the partition may admit', () => {
-    const { cluster, key } = clusterWithKey()
+    const { cluster, key } = clusterWithKey(UNDER_SHARE)
     expect(measure(cluster, n1, key).answer).toMatchObject({ consistency: 'exact', weight: 1 })
     cluster.network.isolate(n1)
     cluster.advance((SUSPECT_MISSED_HEARTBEATS + 1) * GOSSIP_INTERVAL_MS)
@@ -106,7 +106,7 @@ describe('a late answer (invariant 25)', () => {
 })
 
 it('a check that two nodes decide takes its tokens once', () => {
-  const { cluster, key } = clusterWithKey()
+  const { cluster, key } = clusterWithKey(UNDER_SHARE)
   cluster.stop(n1)
   const pending = cluster.ask(n2, { key, cost: 40 })
   cluster.until(() => pending() !== undefined, DEADLINE_MS)

@@ -41,8 +41,8 @@ describe('a split in which the name lists only reachable nodes', () => {
   test.each([
     ['closed', {}, ['30 partitioned', '0 partitioned']],
     ['share', {}, ['20 partitioned', '10 partitioned']],
-    ['majority', {}, ['30 exact', '30 exact']],
-    ['majority', { ignoreEvidence: ['unlisted'] }, ['30 partitioned', '10 partitioned']],
+    ['fair', {}, ['30 exact', '30 exact']],
+    ['fair', { ignoreEvidence: ['unlisted'] }, ['30 partitioned', '30 partitioned']],
     ['closed', { seedsListAllNodes: true }, ['30 exact', '30 exact']],
   ] as const)('under %s with %j admits %j', (policy, options, expected) => {
     const cluster = split([ruleOf(policy)], () => options)
@@ -61,14 +61,14 @@ describe('a split in which the name lists only reachable nodes', () => {
   })
 
   test('gives each rule its own policy, also on a node that joins the minority', () => {
-    const cluster = split([ruleOf('closed'), ruleOf('majority')])
+    const cluster = split([ruleOf('closed'), ruleOf('fair')])
     const joiner = 'n4' as NodeId
     for (const id of [n1, n2]) cluster.network.cut(id, joiner)
     cluster.start(joiner)
     cluster.advance(3_000)
     expect(cluster.node(joiner).replica.membership.standing(n1)).toBe('presumed ended')
     expect(admitted(cluster, joiner, 'closed')).toBe('0 partitioned')
-    expect(admitted(cluster, joiner, 'majority')).toBe('30 partitioned')
+    expect(admitted(cluster, joiner, 'fair')).toBe('30 partitioned')
     expect(cluster.events(n3).filter(({ type }) => type === 'evidence_doubted')).toHaveLength(2)
     cluster.network.healAll()
     cluster.advance(5_000)

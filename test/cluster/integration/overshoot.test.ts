@@ -144,12 +144,10 @@ test('a late report opens a window at its own time, and the owner opens a short 
   expect(start(limitBy(FIRST_HIT, 20, 1_000)).check(n2).decidedBy).toBe('owner')
 })
 
-test('a majority admits at once again when it has the full limit', () => {
+test('a side admits at once while it has the full limit', () => {
   const { cluster, check } = start()
   cluster.network.isolate(n3)
   cluster.advance(8_000)
-  expect(check(n2).decidedBy).toBe('owner')
-  cluster.advance(12_000)
   expect(check(n2)).toMatchObject({ decidedBy: 'at_once', consistency: 'partitioned' })
 })
 

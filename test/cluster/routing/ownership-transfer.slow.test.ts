@@ -7,8 +7,8 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import {
-  DEMO,
   settledCluster,
+  UNDER_SHARE,
   VirtualCluster,
   type VirtualClusterOptions,
 } from '../../support/core/virtual-cluster.ts'
@@ -290,7 +290,7 @@ describe('a leaving node', () => {
 
 describe('nodes that join and leave at the same time', () => {
   test.each([0, 1, 2, 3, 4, 5, 6])('two leave %d ms apart', (apartMs) => {
-    const { cluster, key } = clusterWithKey({ nodes: 4 })
+    const { cluster, key } = clusterWithKey({ ...UNDER_SHARE, nodes: 4 })
     const [, successor] = preferenceListOf(cluster, key)
     const early = burst(cluster, cluster.ids, key, 60)
     cluster.node(n1).leave(cluster.nowMs)
@@ -306,7 +306,7 @@ describe('nodes that join and leave at the same time', () => {
   test.each([0, 1, 2, 3, 4, 5, 6])(
     'one joins and the previous owner leaves %d ms later',
     (afterMs) => {
-      const { cluster, key, joinsAfterMs } = joiningCluster()
+      const { cluster, key, joinsAfterMs } = joiningCluster(UNDER_SHARE)
       cluster.advance(joinsAfterMs - 3)
       const owner = cluster.check(n2, { key, cost: 0 }).owner as NodeId
       cluster.advance(afterMs)
@@ -323,9 +323,8 @@ describe('nodes that join and leave at the same time', () => {
 })
 
 describe('nodes that start together without any state', () => {
-  const policies = ['majority', 'share'] as const
-  test.each(policies)('admit one burst between them, under %s', (onPartition) => {
-    const cluster = new VirtualCluster({ rules: [{ ...DEMO, onPartition }] })
+  test('admit one burst between them under share', () => {
+    const cluster = new VirtualCluster(UNDER_SHARE)
     const answers: (() => readonly Answer[])[] = []
     const sinceMs = cluster.nowMs
     for (let pending = 0; pending < 100; pending++) {
@@ -340,8 +339,8 @@ describe('nodes that start together without any state', () => {
     expect(admitted(seen)).toBeGreaterThan(90)
   })
 
-  test.each(policies)('admit one burst even in a single instant, under %s', (onPartition) => {
-    const cluster = new VirtualCluster({ rules: [{ ...DEMO, onPartition }] })
+  test('admit one burst under share, even in a single instant', () => {
+    const cluster = new VirtualCluster(UNDER_SHARE)
     cluster.advance(OWNERSHIP_TRANSFER_MS_MAX / 2)
     const answers = burst(cluster, cluster.ids, 'key', 450)
     cluster.advance(OWNERSHIP_TRANSFER_MS_MAX)

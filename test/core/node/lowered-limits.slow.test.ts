@@ -271,7 +271,9 @@ test('a second adaptation counts what was used between the two', () => {
 })
 
 test('a side of a split has its share of what a lowered limit has left', () => {
-  const cluster = settledCluster({ rules: [{ name: 'demo', limits: [DAILY] }] })
+  const cluster = settledCluster({
+    rules: [{ name: 'demo', limits: [DAILY], onPartition: 'share' }],
+  })
   const adaptations = new Map([['demo', { percent: 10 }]])
   for (const id of cluster.ids) cluster.node(id).modifiers.adapt(adaptations)
   const [owner, other, alone] = cluster.ids as [NodeId, NodeId, NodeId]

@@ -12,7 +12,9 @@ const PER_20_MS: LimitPolicy = { rate: { count: 50, periodMs: 1_000 }, burst: 1 
 const WAITING = { key: 'ann', maxWaitMs: 10_000 }
 
 function clusterWith(...limits: readonly LimitPolicy[]) {
-  const cluster = new VirtualCluster({ rules: withInternalRules([{ name: 'demo', limits }]) })
+  const cluster = new VirtualCluster({
+    rules: withInternalRules([{ name: 'demo', limits, onPartition: 'share' }]),
+  })
   cluster.settle()
   const owner = cluster.check(cluster.ids[0] as NodeId, { key: 'ann', cost: 0 }).owner as NodeId
   const others = cluster.ids.filter((id) => id !== owner) as [NodeId, NodeId]

@@ -30,7 +30,7 @@ const LIMIT = bucket(PER_S, 20)
 const SPLIT_S = 20
 /** The real split is one more sample. It often lies outside the range of a few seeds, by chance. */
 const SEEDS = 100
-const POLICIES = ['majority', 'share', 'closed', 'open'] as const
+const POLICIES = ['fair', 'share', 'closed', 'open'] as const
 const RULES = `version: 1\nrules:\n${POLICIES.map(
   (name) => `  - { name: ${name}, on_partition: ${name}, limits: [${limitText(LIMIT)}] }\n`,
 ).join('')}`
@@ -101,7 +101,7 @@ test('a real large cluster converges and splits roughly as the forecasts say', a
   })
   const delaysMs = await measureDelays(pools, admins)
 
-  const one = { policy: 'majority', factor: 1.5, measure: 'aboveLimit' } as const
+  const one = { policy: 'fair', factor: 1.5, measure: 'aboveLimit' } as const
   const keys = await keyOfEachOwner(cluster, one)
   const splitAtMs = nowMs() + LEAD_MS
   const loads = Promise.all(keys.map((key) => sendDemand(pools, one, key, splitAtMs)))
@@ -122,7 +122,7 @@ test('a real large cluster converges and splits roughly as the forecasts say', a
     1,
   )
   const split = forecastOf(
-    `partition --rule majority --policy majority --split ${FLEET.nodes - FLEET.minority},${FLEET.minority} --for ${SPLIT_S}s --demand ${one.factor}x --seeds ${FLEET.nodes}`,
+    `partition --rule fair --policy fair --split ${FLEET.nodes - FLEET.minority},${FLEET.minority} --for ${SPLIT_S}s --demand ${one.factor}x --seeds ${FLEET.nodes}`,
     POLICY_TABLE,
     0,
   )

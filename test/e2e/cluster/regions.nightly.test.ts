@@ -65,8 +65,7 @@ test('cut: both regions admit for 30 s within the bound, and join again', async 
     .sort((a, b) => a.atMs - b.atMs)
   const overshoot = overshootOf(admissions, LIMIT)
   const reach = { reached: 3, members: NAMES.length, partitionedForMs: CUT_MS }
-  const bound =
-    overshootBound('majority', reach, RATE, GOSSIP_INTERVAL_MS) + allotmentsOvershoot(RATE)
+  const bound = overshootBound('share', reach, RATE, GOSSIP_INTERVAL_MS) + allotmentsOvershoot(RATE)
   const periods = Array.from({ length: CUT_MS / 5_000 }, (_, period) =>
     admittedByGroup(during.filter(({ sentMs }) => Math.floor((sentMs - cutMs) / 5_000) === period)),
   )

@@ -259,7 +259,7 @@ class Day {
     this.#pauseAccounts()
     platform.split(few)
     const splitMs = world.nowMs
-    if (this.#trials) this.#trials.minorityShare = fewShare
+    if (this.#trials) this.#trials.sides = 2
     world.runFor(this.#between(2_500, 7_000))
     for (const isCutOff of this.#shuffled([true, false])) {
       platform.startsCutOff = isCutOff
@@ -273,7 +273,7 @@ class Day {
     this.#pauseAccounts()
     this.#accounts.beforeHeal(platform.cutOff, splitMs)
     platform.heal()
-    if (this.#trials) this.#trials.minorityShare = 0
+    if (this.#trials) this.#trials.sides = 1
     platform.dns = 'right'
     this.#steps.push('heal')
     // A pod asks one peer at a time about the pods that have left behind the split. Few peers may know,

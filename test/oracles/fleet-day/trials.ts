@@ -12,8 +12,8 @@ const SPANS = 4
 
 /** New keys that ask all pods for much more than their quota. None may exceed it by more than the bound. */
 export class Trials {
-  /** During a split, the policy `majority` adds the share of the smaller side. */
-  minorityShare = 0
+  /** Each side of a split has the whole `overshoot`. */
+  sides = 1
   /** The first key that has got too much. */
   excess: string | undefined
   readonly #tokensLeft = new Map<string, number>()
@@ -32,7 +32,7 @@ export class Trials {
       world.scheduleAt(world.nowMs + SPANS * spanMs, useNewKey)
       if (isPaused()) return
       const key = `trial ${this.#tokensLeft.size}`
-      this.#tokensLeft.set(key, QUOTA + overshoot + Math.ceil(QUOTA * this.minorityShare))
+      this.#tokensLeft.set(key, QUOTA + this.sides * overshoot)
       for (let turn = 0; turn < checks; turn++) {
         world.scheduleAt(world.nowMs + (turn * spanMs) / checks, () => {
           const pod = ready[turn % ready.length] as NodeId

@@ -83,7 +83,7 @@ export function playCallers(seed: number, setting: CallersSetting, tally = new T
   const { nodes, callers, overshoot, only } = setting
   const random = mixedStream(seed, 'callers')
   const rules = (only ? [only.limits] : LIMITS).map((limits, at): Rule => {
-    const onPartition = pick(['fair', 'majority'] as const, random)
+    const onPartition = pick(['fair', 'share'] as const, random)
     return { name: `api${at}`, limits, onPartition, ...(overshoot && { overshoot }) }
   })
   const world = new Simulation({ seed, nodes, rules, recordsAnswers: false })

@@ -70,7 +70,7 @@ export function accountRule(setting: Setting, version: number): Rule {
 function plainRule(name: string, limits: readonly LimitPolicy[], setting: Setting): Rule {
   const { overshoot: tokens, isPerNode } = setting
   const overshoot = isPerNode ? { tokens, isPerNode } : { tokens }
-  const onPartition = setting.isFair ? 'fair' : 'majority'
+  const onPartition = setting.isFair ? 'fair' : 'share'
   return {
     name,
     limits,

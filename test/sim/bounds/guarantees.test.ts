@@ -33,7 +33,6 @@ test.each([
   ['| all nodes stop at once', ['restart-of-all']],
   ['is set forward', ['clock-forward-hour']],
   ['`share` or `closed`', ['split-2-1-share', 'split-1-2-share']],
-  ['`majority` (default)', ['split-2-1-majority', 'split-1-2-majority']],
   ['| `open`', ['split-2-1-open']],
   ['regions are connected', ['regions-restart']],
   ['a whole region dies', ['regions-vanishes']],
@@ -44,7 +43,7 @@ test.each([
 test('the examples of overshootBound are what a node of three states', () => {
   const rate = { tokensPerMs: R / 1_000, burst: B }
   const twoOfThree = { reached: 2, members: 3, partitionedForMs: 0 }
-  const ofSplit = overshootBound('majority', twoOfThree, rate, GOSSIP_INTERVAL_MS)
+  const ofSplit = overshootBound('fair', twoOfThree, rate, GOSSIP_INTERVAL_MS)
   expect(examplesOf('that a member is unreachable')).toEqual([ofSplit, ofSplit + B])
   expect(examplesOf('a fallback has decided')).toEqual([B])
   expect(examplesOf('regions are cut off')).toEqual([allotmentsOvershoot(rate)])

@@ -20,7 +20,7 @@ export const sampleFigures: readonly Figure[] = [
       y: { title: 'admitted so far, tokens' },
       series: [
         { name: 'share', points: rising(100), formula: rising(120) },
-        { name: 'majority', points: rising(110) },
+        { name: 'fair', points: rising(110) },
       ],
       periods: [{ name: 'split 2 / 1', from: 4, to: 12 }],
     }),

@@ -32,7 +32,7 @@ describe.each(sampleFigures.map((figure) => [figure.id, figure.spec] as const))(
 })
 
 test.each([
-  ['admissions', ['share', 'majority', 'split 2 / 1', 'time, s', 'admitted so far, tokens']],
+  ['admissions', ['share', 'fair', 'split 2 / 1', 'time, s', 'admitted so far, tokens']],
   ['bytes', ['sent', 'nodes', '10', '1,000', '10,000']],
   ['bounds', ['0 of 0', '49.8 of 51 (97%)', '12,345 of 183 (6745%)', 'without a bound', '7']],
   ['architectures', ['Weir', 'central Redis', 'local split', 'accuracy', '100%']],

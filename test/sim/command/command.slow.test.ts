@@ -229,7 +229,7 @@ describe('invalid arguments fail with a hint', () => {
     [['swrm'], '(did you mean "swarm"?)'],
     [['qqqqqqq'], '(use "list" to see all)'],
     [['kill-owner', '--nodes', '0'], 'whole number from 1 to'],
-    [['kill-owner', '--policy', 'closd'], 'majority, share, open, closed'],
+    [['kill-owner', '--policy', 'closd'], 'share, open, closed, fair'],
     [['swarm', '--policy', 'share'], "unknown option '--policy'"],
     [['swarm', '--seeds', '3', '--minutes', '1'], 'cannot be used with'],
     [['run'], "missing required argument 'file'"],

@@ -69,9 +69,8 @@ function aboveLimit(report: Report): number[] {
 if (runsAllCases()) {
   test('each policy admits what its definition says, and a healthy cluster no more than the limit', async () => {
     const report = await reportOf('partition --rules RULES --rule api --split 2,1 --for 20s')
-    const [majority = 0, share = 0, closed, open = 0, fair, healthy] = aboveLimit(report)
-    // A third of the rate in the 10 s after the hold, and the whole rate for 20 s.
-    expect(Math.abs(majority - share - 33)).toBeLessThan(8)
+    const [fair, share, closed, open = 0, healthy] = aboveLimit(report)
+    // The whole rate for 20 s.
     expect(Math.abs(open - 200)).toBeLessThan(20)
     expect(share).toBeLessThan(20)
     expect(closed).toBeLessThan(20)
@@ -79,9 +78,9 @@ if (runsAllCases()) {
     expect(healthy).toBe(0)
     const text = report.findings?.map((one) => `${one.subject}: ${one.text}`).join('\n')
     const lost = columnOf(report, report.tables[0]?.title ?? '', 'lost at one node')
-    expect(lost.slice(-2)).toEqual(['0%', '0%'])
-    expect(text).toMatch(/^majority: With the default policy/)
-    expect(text).toMatch(/API, choose fair.*\n.*logins.* choose share/)
+    expect([lost[0], ...lost.slice(-2)]).toEqual(['0%', '0%', '0%'])
+    expect(text).toMatch(/^fair: With your policy/)
+    expect(text).toMatch(/Keep fair.*logins, needs share/)
   })
 }
 
@@ -100,7 +99,7 @@ test('a split begins with the verdict on the policy of the rule, and the others 
   expect(Math.abs(percent - 100 * (fair / allowed - 1))).toBeLessThan(2)
   for (const output of [terminal.printed.join(' ').replace(/\s+/g, ' '), read('index.html')]) {
     expect(output.match(/gets \S+ above its limit/g)).toEqual([`gets ${percent}% above its limit`])
-    expect(output).toMatch(/With your policy.*Keep fair.*fair \(yours\).*majority/s)
+    expect(output).toMatch(/With your policy.*Keep fair.*fair \(yours\).*closed/s)
     expect(output).not.toContain('on_partition:')
     for (const { title } of json.tables) expect(output).toContain(title)
   }

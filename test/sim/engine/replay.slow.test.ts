@@ -21,7 +21,7 @@ test('--until shows the run that the checkers have seen, also with a rollout', a
 })
 
 test('a replay gives all nodes the last rules when the faults end, as a run does', () => {
-  const rule = demoRule('majority')
+  const rule = demoRule('share')
   const changed = { ...rule, limits: [bucket(5, 5)] }
   const experiment: Experiment = {
     seed: 1,

@@ -3,7 +3,6 @@ import { partitionStudy } from '../../../sim/studies/partition/partition-study.t
 import { columnOf, runStudy } from './study-samples.ts'
 
 test.each([
-  ['majority', 60, 70, 'the whole limit'],
   ['share', 60, 70, '2/3 of the limit'],
   ['closed', 90, 100, 'the whole limit'],
   ['open', 0, 5, 'the whole limit'],
@@ -25,5 +24,5 @@ test.each([
   const [refused] = columnOf(report, 'Wrong refusals, % of checks', 'all on the other side')
   expect(refused).toBeGreaterThanOrEqual(refusedMin)
   expect(refused).toBeLessThanOrEqual(refusedMax)
-  expect(columnOf(report, 'What each side may admit', 'after 20 s')[0]).toBe(ownerSide)
+  expect(columnOf(report, 'What each side may admit', 'may admit')[0]).toBe(ownerSide)
 })

@@ -7,7 +7,7 @@ test.each(['fair', 'share'] as const)('a rule with %s keeps it, and gets no line
   ])
 })
 
-test.each(['majority', 'open', 'closed'] as const)(
+test.each(['open', 'closed'] as const)(
   'a rule with %s gets fair for an API, and share for logins',
   (policy) => {
     expect(policyAdvice(policy, 'the rule')).toEqual([

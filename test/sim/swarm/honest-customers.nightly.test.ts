@@ -14,9 +14,9 @@ test.for([
   { nodes: 3, seeds: [1, 2, 3, 4, 5, 6, 7, 8, 1_112] },
   { nodes: 12, seeds: [9, 10, 11, 12] },
 ])(
-  'faults of $nodes nodes refuse honest customers under majority, and not under fair',
+  'faults of $nodes nodes refuse honest customers under share, and not under fair',
   ({ nodes, seeds }) => {
     expect(seeds.filter((seed) => refusesUnder('fair', seed, nodes))).toEqual([])
-    expect(seeds.some((seed) => refusesUnder('majority', seed, nodes))).toBe(true)
+    expect(seeds.some((seed) => refusesUnder('share', seed, nodes))).toBe(true)
   },
 )

@@ -9,8 +9,9 @@ export const CONCURRENCY: Algorithm = { type: 'concurrency' }
 
 export const BUCKET_AND_WINDOWS: readonly Algorithm[] = [BUCKET, SLIDING, ALIGNED, FIRST_HIT]
 
+/** Under `share`, a replica derives the highest level from counts, which tests can compare with the owner's. */
 export function ruleOf(...limits: readonly LimitPolicy[]): Rule {
-  return { name: 'rule', limits }
+  return { name: 'rule', limits, onPartition: 'share' }
 }
 
 export function policyOf(count: number, periodMs: number, burst: number): LimitPolicy {

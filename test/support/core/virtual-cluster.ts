@@ -26,6 +26,9 @@ export const DEMO: Rule = {
   limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }],
 }
 
+/** For tests of shares, and of bounds that `fair` does not have. */
+export const UNDER_SHARE: VirtualClusterOptions = { rules: [{ ...DEMO, onPartition: 'share' }] }
+
 export interface VirtualClusterOptions {
   /** Default: 3. */
   readonly nodes?: number

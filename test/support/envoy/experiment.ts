@@ -15,6 +15,7 @@ rules:
     match: { descriptor: { user: "*" } }
     key: "{descriptor.user}"
     limits: [{ rate: 20/s, burst: 20 }]
+    on_partition: share
 `
 const REQUESTS_PER_S = 150
 /** Each sends one and a half times its limit. */

@@ -9,7 +9,7 @@ export const RATE = { tokensPerMs: LIMIT.rate.count / LIMIT.rate.periodMs, burst
 const LIMITS = `[{ rate: ${LIMIT.rate.count}/s, burst: ${LIMIT.burst} }]`
 export const RULES = `version: 1
 rules:
-  - { name: lease, regions: lease, limits: ${LIMITS} }
+  - { name: lease, regions: lease, on_partition: share, limits: ${LIMITS} }
   - { name: owner, regions: owner, limits: ${LIMITS} }
 `
 export const ROUND_TRIP_MS = 80

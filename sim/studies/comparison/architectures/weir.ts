@@ -34,14 +34,6 @@ import { countByPhase } from './count-by-phase.ts'
  * All servers are alike, so the hot key's owner takes the position of `FAILING_NODE`. The outage
  * therefore affects the most important member. It also owns the key of the customer within the limit.
  */
-export const weirMajority: Architecture = {
-  name: 'weir, majority',
-  description: 'owners decide, gossip replicates; a majority applies the whole limit after 10 s',
-  splitBehaviour:
-    'each side applies its share of the limit; after 10 s the larger side applies all of it',
-  run: (input) => runWeir(input, 'majority'),
-}
-
 export const weirShare: Architecture = {
   name: 'weir, share',
   description: 'owners decide, gossip replicates; sides of a split keep their shares',

@@ -11,7 +11,7 @@ const SLOW: LimitPolicy = { rate: { count: 100, periodMs: DAY_MS }, burst: 100 }
 const DAILY: LimitPolicy = { ...SLOW, algorithm: { type: 'fixed-window', opens: 'aligned' } }
 
 function leased(limit: LimitPolicy): Rule {
-  return { name: 'demo', limits: [limit], regions: 'lease' }
+  return { name: 'demo', limits: [limit], regions: 'lease', onPartition: 'share' }
 }
 
 /** The far region has checked the key once, and holds an allotment. */

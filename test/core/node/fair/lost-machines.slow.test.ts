@@ -102,12 +102,6 @@ describe.for([0, 1_000, 3_000, 8_000])('new pods that start %i ms after a loss',
   test.for([
     { name: 'two of three pods in turn', pods: 3, losses: [1, 1] },
     { name: 'the same with overshoot', pods: 3, losses: [1, 1], settings: QUARTER },
-    {
-      name: 'the same under majority',
-      pods: 3,
-      losses: [1, 1],
-      settings: { onPartition: 'majority' },
-    },
     { name: 'thirty pods in turn', pods: 3, losses: Array<number>(30).fill(1) },
     { name: 'two of five pods, twice', pods: 5, losses: [2, 2] },
     { name: 'a third of twelve pods, twice', pods: 12, losses: [4, 4] },

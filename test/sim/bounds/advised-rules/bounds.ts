@@ -3,7 +3,11 @@ import type { NodeId } from '../../../../crdt/node-id.ts'
 import { sliceMsOf } from '../../../../sim/checkers/model/count-retention.ts'
 import { ruleOvershoot, splitOvershoot } from '../../../../sim/checkers/model/documented-bounds.ts'
 import { ratePerMs } from '../../../../sim/checkers/model/meter.ts'
-import { keyHashHexOf, preferenceListOf } from '../../../../sim/engine/experiment.ts'
+import {
+  keyHashHexOf,
+  preferenceListOf,
+  TIGHTEST_POLICY,
+} from '../../../../sim/engine/experiment.ts'
 import type { Fault } from '../../../../sim/engine/faults/fault.ts'
 import {
   FAULT_AT_MS,
@@ -54,7 +58,7 @@ export function boundOf(rule: Rule, situation: SituationName, pods: number): Bou
     case 'a split': {
       // The function takes each missed member for a side of its own, and there is one further side.
       const twoSides = { reached: pods - 1, members: pods, partitionedForMs: SPLIT_MS }
-      const policy = rule.onPartition ?? 'majority'
+      const policy = rule.onPartition ?? TIGHTEST_POLICY
       const ofSplit = splitOvershoot(policy, twoSides, { tokensPerMs, burst }, GOSSIP_INTERVAL_MS)
       return {
         base: ofSplit + 2 * overshoot,

@@ -16,11 +16,7 @@ import {
 import { gossipOnly } from '../../../../sim/studies/comparison/architectures/gossip.ts'
 import { hierarchical } from '../../../../sim/studies/comparison/architectures/hierarchical.ts'
 import { centralStoreWithLeases } from '../../../../sim/studies/comparison/architectures/leases.ts'
-import {
-  weirFair,
-  weirMajority,
-  weirShare,
-} from '../../../../sim/studies/comparison/architectures/weir.ts'
+import { weirFair, weirShare } from '../../../../sim/studies/comparison/architectures/weir.ts'
 import { type Arrival, drawArrivals } from '../../../../sim/studies/comparison/workload.ts'
 
 const N = 5
@@ -107,10 +103,10 @@ test.each([
 })
 
 describe('Weir', () => {
-  const [majority, share] = [compare(weirMajority), compare(weirShare)]
+  const [fair, share] = [compare(weirFair), compare(weirShare)]
 
   test('is exact without faults, and answers every check while an owner is down', () => {
-    for (const { healthy, outage } of [majority, share]) {
+    for (const { healthy, outage } of [fair, share]) {
       expect(healthy.accuracy).toBeGreaterThan(0.995)
       expect(healthy.overshoot).toBeLessThan(1)
       expect(outage.failed).toBe(0)
@@ -119,19 +115,16 @@ describe('Weir', () => {
   })
 
   test('refuses the customer within the limit under shares, but never under fair', () => {
-    const fair = compare(weirFair)
-    expect(majority.split.honestRefused).toBeGreaterThan(500)
+    expect(share.split.honestRefused).toBeGreaterThan(500)
     expect(fair.whole.honestRefused).toBe(0)
     expect(fair.outage.hotOverIdeal).toBeCloseTo(1, 1)
-    expect(fair.split.hotOverIdeal).toBeLessThan(majority.split.hotOverIdeal)
+    expect(fair.split.hotOverIdeal).toBeLessThan(1.15)
     expect(fair.healed.hotOverIdeal).toBeGreaterThan(0.98)
   })
 
   test('admits in a split what its policy allows', () => {
     const unnoticed = (1 - 1 / N) * (B + R * 2) + 3 * R * 0.75
     expect(share.split.overshoot).toBeLessThanOrEqual(unnoticed)
-    expect(majority.split.overshoot).toBeLessThanOrEqual(unnoticed + (R / 2) * 10)
-    expect(majority.split.overshoot).toBeGreaterThan(share.split.overshoot)
   })
 })
 

@@ -362,7 +362,7 @@ const ExplanationBody = Type.Object({
       owners: Type.Array(Type.String()),
       partition: Type.Optional(
         Type.Object({
-          policy: oneOf<OnPartition>('majority', 'share', 'open', 'closed', 'fair'),
+          policy: oneOf<OnPartition>('fair', 'share', 'open', 'closed'),
           weight: Type.Number(),
         }),
       ),
