@@ -1,5 +1,4 @@
 import { lowestFold } from '../../../../crdt/fold.ts'
-import { startOfIncarnation } from '../../../../crdt/node-id.ts'
 import { type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
 import { countedLevel, countedSince } from '../algorithms/counted-level.ts'
 import { firstSliceSinceOpening, setWindow } from '../algorithms/first-hit-window.ts'
@@ -16,6 +15,12 @@ import { ACTING, ALLOTTED, ESTIMATED } from '../store/key-table.ts'
  * bucket or a nearly full one. Other policies assume the highest level, which can refuse such a key.
  * `on_partition: fair` assumes the lowest one, unless the key is among the `RefusedKeys`.
  */
+
+/**
+ * A bucket that takes longer to refill is a quota, and gets the highest level under `fair`, too. With the lowest
+ * one, each restart could give an eighth of it away, or all of it to a steady key.
+ */
+const FAIR_REFILL_MS_MAX = 3_600_000
 
 /** One limit of a key. */
 export interface KeyLimit extends TableRow {
@@ -35,8 +40,10 @@ interface LevelRange {
   readonly highest: number
 }
 
+/** Whether the limit is a bucket whose lowest level is assumed. */
 export function isFairBucket({ refusedKeys, limits }: KeyStore, index: number): boolean {
-  return refusedKeys !== undefined && (limits[index] as Limit).drainPerMs > 0
+  const { capacityUnits, drainPerMs } = limits[index] as Limit
+  return refusedKeys !== undefined && capacityUnits <= drainPerMs * FAIR_REFILL_MS_MAX
 }
 
 /** Whether this node decides the key, and no level of it is an estimate. */
@@ -52,7 +59,7 @@ export function assumesEmptyPast(store: KeyStore, row: number, nowMs: number): b
 /** The level that this node assumes if it knows only the counts. */
 export function assumedLevel({ store, row, index }: KeyLimit, nowMs: number): number {
   const limit = store.limits[index] as Limit
-  return limit.drainPerMs > 0 && isWithinLimits(store, row, nowMs)
+  return isFairBucket(store, index) && isWithinLimits(store, row, nowMs)
     ? lowestLevel(store, row, index, nowMs)
     : countedLevel(limit, store, row, index, nowMs)
 }
@@ -75,16 +82,14 @@ export function lowestLevel(store: KeyStore, row: number, index: number, nowMs: 
 }
 
 /**
- * No token was used before its process started. That is much later than the start of a slice of hours. Use under
+ * No token was used before its process started. That is much later than the start of a slice of minutes. Use under
  * other limits names no process, and is left out.
  */
 function firstStartMs({ table, actors }: KeyStore, rows: readonly number[]): number {
   return rows.reduce((firstMs, row) => {
     const actor = table.actor(row)
-    if (actors.scope(actor).isSummary) return 0
-    const { incarnation } = actors.get(actor)
-    const isOfProcess = actor !== ELSEWHERE && incarnation > 0
-    return isOfProcess ? Math.min(firstMs, startOfIncarnation(incarnation)) : firstMs
+    const isOfProcess = actor !== ELSEWHERE && actors.get(actor).incarnation > 0
+    return isOfProcess ? Math.min(firstMs, actors.scope(actor).fromMs) : firstMs
   }, Number.POSITIVE_INFINITY)
 }
 
@@ -122,8 +127,8 @@ export function estimateBucket(
 /** Call it when the buckets of a key have started from its counts, with their highest levels. */
 export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number): void {
   if (store.refusedKeys === undefined || !store.table.hasFlag(row, ESTIMATED)) return
-  for (const [index, { drainPerMs }] of store.limits.entries()) {
-    if (drainPerMs === 0) continue
+  for (const index of store.limits.keys()) {
+    if (!isFairBucket(store, index)) continue
     const highest = store.level(row, index, nowMs)
     store.setLevel(row, index, 0, nowMs)
     estimateBucket({ store, row, index }, { known: 0, highest }, nowMs)
@@ -133,10 +138,11 @@ export function estimateNewBuckets(store: KeyStore, row: number, nowMs: number):
 /** Call it when another node turns out to have refused the key. Estimated buckets get their highest levels. */
 export function raiseEstimates(store: KeyStore, row: number, nowMs: number): void {
   if (!store.table.hasFlag(row, ACTING) || !store.table.hasFlag(row, ESTIMATED)) return
-  for (const [index, { drainPerMs }] of store.limits.entries()) {
+  for (const index of store.limits.keys()) {
+    if (!isFairBucket(store, index)) continue
     const known = store.level(row, index, nowMs)
     const highest = store.replicatedLevel(row, index, nowMs)
-    if (drainPerMs > 0) estimateBucket({ store, row, index }, { known, highest }, nowMs)
+    estimateBucket({ store, row, index }, { known, highest }, nowMs)
   }
 }
 
