@@ -32,7 +32,7 @@ export async function addEnvoyRules(
 /** `path`: where the configuration comes from, for errors. */
 export function addConfig(own: RuleBook, config: LoadedConfig, path: string): RuleBook {
   const { domains } = config
-  const { definition: added, shape } = defineRules(config, own.coreRules.length, path)
+  const { definition: added, shape } = defineRules(config, own, path)
   const { rules, overrides } = added
   const definition = {
     ...own.definition,
@@ -58,15 +58,18 @@ export function addConfig(own: RuleBook, config: LoadedConfig, path: string): Ru
 
 function defineRules(
   { shape, domains }: LoadedConfig,
-  otherRules: number,
+  own: RuleBook,
   path: string,
 ): { readonly definition: RulesDefinition; readonly shape: RulesShape } {
   if (domains.levels.size === 0) return { definition: NO_RULES.definition, shape: NO_SHAPE }
-  const isTooLong = otherRules + shape.rules.length + 1 > RULES_MAX
+  const isTooLong = own.coreRules.length + shape.rules.length + 1 > RULES_MAX
   const used = isTooLong ? buildDomainRules(domains.levels) : shape
   const rules = [...used.rules, REQUEST_LIMITS]
   if (rules.length > RULES_MAX) throw errorIn(path, tooManyRules(rules.length))
-  const complete = { ...used, rules }
+  // Envoy's files cannot name a policy for splits, so that of the rules file applies.
+  const policy = (own.shape as RulesShape | undefined)?.defaults?.on_partition
+  const defaults = { ...used.defaults, ...(policy && { on_partition: policy }) }
+  const complete = { ...used, defaults, rules }
   const { definition, errors } = validateRules(complete, 'file')
   if (definition !== undefined) return { definition, shape: complete }
   throw errorIn(path, ...errors)
