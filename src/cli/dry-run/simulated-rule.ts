@@ -1,7 +1,7 @@
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError } from '../../base/terminal/exit-code.ts'
-import type { Rule } from '../../core/limiter/policy.ts'
+import { DEFAULT_ON_PARTITION, type Rule } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import {
   hasDenyActions,
@@ -45,7 +45,7 @@ export function selectRule(
 
 /** @throws CommandError if the rule has no limits that a fault could affect. */
 export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule, file: string) {
-  const { name, cost, onPartition, leases, regions } = definition
+  const { name, cost, onPartition = DEFAULT_ON_PARTITION, leases, regions } = definition
   const limits = isTiered(definition.limits)
     ? (book.definition.tiers.find((one) => one.name === tier)?.limits ?? [])
     : definition.limits
@@ -62,7 +62,7 @@ export function simulatedRule(book: RuleBook, { definition, tier }: SelectedRule
   const counter: Rule = {
     name,
     limits,
-    ...(onPartition !== undefined && { onPartition }),
+    onPartition,
     ...(overshoot !== undefined && { overshoot }),
     ...(definition.headers === 'none' && { hasNoHeaders: true }),
     ...(leases !== undefined && { leases }),

@@ -24,6 +24,22 @@ async function reserving(code: string, { node, files }: Bench, call: string): Pr
 }
 
 const CHANGED: readonly Listed<Bench>[] = [
+  ...[
+    'README.md',
+    'docs/applications/go.md',
+    'docs/applications/python.md',
+    'docs/tasks/plans.md',
+    'docs/tasks/recipes.md',
+    'docs/tasks/simulations.md',
+  ].map((page) => ({
+    page,
+    language: 'yaml',
+    text: 'on_partition: fair',
+    async run(code: string, bench: Bench) {
+      bench.files.write('fair.yaml', code)
+      expect(await bench.shell('weir rules check fair.yaml')).toMatch(/enforce +fair/)
+    },
+  })),
   {
     page: 'docs/tasks/recipes.md',
     language: 'ts',
