@@ -15,10 +15,11 @@ beforeEach(({ skip }) => {
   if (found !== true) skip(found)
 })
 
-async function expectLimitOf300(shell: PageShell): Promise<void> {
+async function expectLimitOf300(shell: PageShell, token = 'TOKEN'): Promise<void> {
   const [clients = 0, upstream = 0] = await freePorts(2)
   const config = configOfManual(clients, upstream, Number(shell.local(':8081').slice(1)))
-  const envoy = await startEnvoy(shell.files.folder, config, clients)
+  const withToken = JSON.parse(JSON.stringify(config).replace('TOKEN', token))
+  const envoy = await startEnvoy(shell.files.folder, withToken, clients)
   onTestFinished(() => envoy.stop('SIGKILL'))
   const send = () => fetch(`http://127.0.0.1:${clients}/`, { method: 'HEAD' })
   // Requests pass without a check until Envoy has found the node healthy.
@@ -36,8 +37,9 @@ test('the file of envoyproxy/ratelimit limits each address, and `weir explain` s
   const shell = await PageShell.open()
   shell.files.write('limits/gateway.yaml', example(page, 'yaml', 'descriptors:'))
   await shell.run(example(page, 'sh'))
-  await expectLimitOf300(shell)
-  const explain = 'weir explain --domain gateway --descriptor remote_address=192.0.2.1'
+  await expectLimitOf300(shell, (await shell.script('cat data.token')).trim())
+  const explain =
+    'weir explain --domain gateway --descriptor remote_address=192.0.2.1 --token-file data.token'
   expect(await shell.run(`${explain} --url http://127.0.0.1:8080`)).toContain('300')
 })
 

@@ -194,8 +194,14 @@ describe('the data token', () => {
     expect(await envoy.ended).toBe('UNAUTHENTICATED')
   })
 
-  test('is not demanded of a gateway with a client certificate', async () => {
-    const node = await create({ dataTokenFile, tls, tlsListeners: ['rls'] })
+  test.each([
+    ['', { overallCode: 'OK' }],
+    ['localhost', { overallCode: 'OK' }],
+    ['127.0.0.1', { overallCode: 'OK' }],
+    ['weir', { error: 'UNAVAILABLE' }],
+  ])('is replaced by a certificate that fits GRPC_CLIENT_TLS_SAN="%s"', async (name, answer) => {
+    const rlsSettings = { GRPC_CLIENT_TLS_SAN: name }
+    const node = await create({ dataTokenFile, tls, tlsListeners: ['rls'], rlsSettings })
     const [ca, key, cert] = [tls.clientCa, tls.key, tls.cert].map((path) => readFileSync(path))
     const client = new RateLimitClient(
       onLoopback(await node.listenRls('0.0.0.0:0')),
@@ -203,7 +209,7 @@ describe('the data token', () => {
       { 'grpc.ssl_target_name_override': 'localhost' },
     )
     onTestFinished(() => client.close())
-    expect(await client.call(CALL)).toMatchObject({ overallCode: 'OK' })
+    expect(await client.call(CALL)).toMatchObject(answer)
   })
 
   test.each([

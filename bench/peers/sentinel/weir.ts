@@ -28,7 +28,7 @@ export async function deployWeir(machines: Machines): Promise<WeirDeployment> {
   const start = (machine: number) =>
     machines.startNode(machine, [
       ...['serve', '--json', '--name', nodeName(machine), '--rules', rulesFile],
-      ...['--listen', `${machines.addressOf(machine)}:${PORTS.data}`],
+      ...['--listen', `${machines.addressOf(machine)}:${PORTS.data}`, '--open-access'],
       ...['--admin', `127.0.0.1:${PORTS.admin}`, '--log-level', 'warn'],
       ...['--peer-listen', seeds[machine] as string, '--seeds', seeds.join()],
       ...['--secret-file', secretFile],

@@ -24,12 +24,6 @@ const IGNORED: readonly IgnoredVariables[] = [
     reason: 'nodes with WEIR_SEEDS share the limits without Redis',
   },
   {
-    names: /^GRPC_CLIENT_TLS_SAN$/,
-    reason:
-      'all clients with a certificate of GRPC_CLIENT_TLS_CACERT can connect, so unset it if that is safe',
-    stopsStart: true,
-  },
-  {
     names:
       /^(?:USE_STATSD|USE_DOG_STATSD.*|DOG_STATSD_.*|STATSD_HOST|STATSD_PORT|STATS_FLUSH_INTERVAL)$/,
     reason: 'Weir sends nothing to statsd: set USE_STATSD=false and USE_PROMETHEUS=true',

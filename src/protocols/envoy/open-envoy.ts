@@ -34,8 +34,19 @@ export function openEnvoy(
     graceMs: settings.GRPC_MAX_CONNECTION_AGE_GRACE,
   }
   const auth = new DataAuth(access, metrics.rejectedRequests)
+  const clientName = certificate?.requestCert ? settings.GRPC_CLIENT_TLS_SAN : undefined
   return new RateLimitServer(
-    { service, auth, quotas, connectionAge, isDraining, onInternalError, tracing, lateCallers },
+    {
+      service,
+      auth,
+      clientName,
+      quotas,
+      connectionAge,
+      isDraining,
+      onInternalError,
+      tracing,
+      lateCallers,
+    },
     certificate,
   )
 }

@@ -46,6 +46,8 @@ export interface EnvoySettings {
   readonly GRPC_MAX_CONNECTION_AGE: number
   /** Milliseconds that open calls have after that. */
   readonly GRPC_MAX_CONNECTION_AGE_GRACE: number
+  /** A name that the certificate of a gateway must have, if it needs a certificate. */
+  readonly GRPC_CLIENT_TLS_SAN: string | undefined
   /** What the server of limits receives besides the id of the node. */
   readonly CONFIG_GRPC_XDS_CLIENT_ADDITIONAL_HEADERS: Readonly<Record<string, string>>
   readonly CONFIG_GRPC_XDS_NODE_METADATA: Readonly<Record<string, string>>
@@ -78,6 +80,7 @@ const VARIABLES: {
   PROMETHEUS_PATH: [readPath, '/metrics'],
   GRPC_MAX_CONNECTION_AGE: [readTimeLimitMs, Number.POSITIVE_INFINITY],
   GRPC_MAX_CONNECTION_AGE_GRACE: [readTimeLimitMs, 3_600_000],
+  GRPC_CLIENT_TLS_SAN: [(_name, text) => text, undefined],
   CONFIG_GRPC_XDS_CLIENT_ADDITIONAL_HEADERS: [readHeaders, {}],
   CONFIG_GRPC_XDS_NODE_METADATA: [readPairs, {}],
   XDS_CLIENT_MAX_MSG_SIZE_IN_BYTES: [readBytes, undefined],

@@ -32,6 +32,8 @@ test('a token is recognized in an Authorization field', () => {
   const tokens = new BearerTokens([FIRST, ...parseTokens(`${SECOND} ops`, 'file')])
   expect(tokens.identify(`Bearer ${SECOND}`)).toMatchObject({ name: 'ops', isReadOnly: false })
   expect(tokens.identify(`bearer  ${FIRST}`)).toMatchObject({ name: '' })
-  expect(tokens.identify(`Bearer ${SECOND}x`)).toBe('wrong')
+  for (const text of [`${SECOND}x`, `${SECOND}\0`, SECOND.slice(0, -1), SECOND.repeat(99)]) {
+    expect(tokens.identify(`Bearer ${text}`)).toBe('wrong')
+  }
   expect([undefined, SECOND].map((field) => tokens.identify(field))).toEqual(['missing', 'missing'])
 })

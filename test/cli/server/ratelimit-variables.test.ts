@@ -166,13 +166,11 @@ test('one warning names all variables for Redis, and statsd is the default of th
   )
 })
 
-test.for(['GRPC_CLIENT_TLS_SAN', 'USE_CALENDAR_MONTH_RATE_LIMIT'])(
-  '%s stops the start, because a protection or a quota depends on it',
-  async (name) => {
-    const terminal = { variables: { [name]: 'true' } } as Terminal
-    await expect(ratelimit({}, terminal)).rejects.toThrow(`${name}: has no effect`)
-  },
-)
+test('a variable on which a quota depends stops the start', async () => {
+  const name: string = 'USE_CALENDAR_MONTH_RATE_LIMIT'
+  const terminal = { variables: { [name]: 'true' } } as Terminal
+  await expect(ratelimit({}, terminal)).rejects.toThrow(`${name}: has no effect`)
+})
 
 /**
  * The variables of envoyproxy/ratelimit, with a value that is not the default: `true` unless it is

@@ -173,10 +173,21 @@ describe('a node that cannot start', () => {
     await answers(`${sidecar.probes}/readyz`, 200)
   })
 
+  test('names its options if a listener beyond loopback has no credentials', async () => {
+    await prepare(RULES)
+    const { probes, admin } = await launch([...NO_WAIT, '--rls', '0.0.0.0:0'])
+
+    await answers(`${probes}/readyz`, 503)
+    expect(await fetchJson(`${admin}/api/v1/status`)).toMatchObject({
+      code: 'not_started',
+      detail: expect.stringContaining('data_token_missing'),
+    })
+  })
+
   test('shows other machines the cause, but nothing of its files', async () => {
     await prepare(RULES.replace('10/d', '100/mins'))
     const port = await freePort()
-    await launch([...NO_WAIT, '--listen', `0.0.0.0:${port}`])
+    await launch([...NO_WAIT, '--listen', `0.0.0.0:${port}`, '--open-access'])
 
     const { code, detail } = await fetchJson<{ code: string; detail: string }>(
       `http://127.0.0.1:${port}/v1/gate`,
@@ -400,5 +411,5 @@ test('only a node that takes checks from its own machine alone counts as a ready
   }
 
   expect(await isReadySidecar(LONG_WAIT)).toBe(1)
-  expect(await isReadySidecar(['--listen', '127.0.0.1:0,0.0.0.0:0'])).toBe(0)
+  expect(await isReadySidecar(['--listen', '127.0.0.1:0,0.0.0.0:0', '--open-access'])).toBe(0)
 })

@@ -54,7 +54,7 @@ test('tokens come from a file, which can change', async () => {
   expect(await client.send(`AUTH ${first}`)).toBe('OK')
   writeFileSync(redisTokenFile, second)
   await node.renewCredentials()
-  expect(await client.send('PING')).toBe('PONG')
+  expect(`${await client.send('PING')}`).toContain('NOAUTH')
   expect(await client.send(`AUTH ${first}`)).toBeInstanceOf(Error)
   expect(await client.send(`AUTH default ${second}`)).toBe('OK')
 })

@@ -16,15 +16,18 @@ const EXECUTABLE = PLACES.find((place) => existsSync(place))
 export const NO_BROWSER =
   EXECUTABLE === undefined ? 'there is no Chromium: apt-get install chromium' : undefined
 
-export function launchBrowser(): Promise<Browser> {
+export function launchBrowser(args: readonly string[] = []): Promise<Browser> {
   // The sandbox does not work for root, as which containers run tests. Tests only open own pages.
-  return chromium.launch({ executablePath: EXECUTABLE ?? '', args: ['--no-sandbox'] })
+  return chromium.launch({ executablePath: EXECUTABLE ?? '', args: ['--no-sandbox', ...args] })
 }
 
 /** A browser that closes when the test ends. Skips the test if there is none. */
-export async function browserOfTest(skip: TestContext['skip']): Promise<Browser> {
+export async function browserOfTest(
+  skip: TestContext['skip'],
+  args?: readonly string[],
+): Promise<Browser> {
   skip(NO_BROWSER !== undefined, NO_BROWSER)
-  const browser = await launchBrowser()
+  const browser = await launchBrowser(args)
   onTestFinished(() => browser.close())
   return browser
 }

@@ -1,5 +1,6 @@
 import type { Server } from 'node:http'
-import type { ListenOptions, Socket } from 'node:net'
+import { isIP, type ListenOptions, type Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
 import type { Tracing } from '../../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../../server/auth/certificate.ts'
 import type { DataAuth } from '../../server/auth/data-auth.ts'
@@ -18,6 +19,8 @@ export interface RateLimitServerDependencies {
   readonly service: RateLimitService
   /** Absent: every caller is accepted. */
   readonly auth?: DataAuth | undefined
+  /** A name or address that the certificates of clients must have. Absent: any. */
+  readonly clientName?: string | undefined
   /** Absent: the quota protocol is answered with UNIMPLEMENTED. */
   readonly quotas?: QuotaService | undefined
   /** Absent: connections of HTTP/2 stay open. */
@@ -94,12 +97,13 @@ export class RateLimitServer {
   /** Gives the connections of HTTP/1 to the server's own listener, and the others to HTTP/2. */
   #shareConnections(event: 'connection' | 'secureConnection'): void {
     const { server } = this
+    const { clientName } = this.#dependencies
     const [serveHttp1] = server.listeners(event)
     if (serveHttp1 === undefined) throw new Error(`the server does not listen to "${event}"`)
     server.off(event, serveHttp1 as () => void)
     server.on(event, (socket: Socket) => {
       // A TLS handshake can end after the server has closed.
-      if (!server.listening) {
+      if (!server.listening || (clientName && !hasName(socket as TLSSocket, clientName))) {
         socket.destroy()
         return
       }
@@ -112,6 +116,14 @@ export class RateLimitServer {
       })
     })
   }
+}
+
+function hasName(socket: TLSSocket, name: string): boolean {
+  const certificate = socket.getPeerX509Certificate()
+  const found = isIP(name)
+    ? certificate?.checkIP(name)
+    : certificate?.checkHost(name, { subject: 'never' })
+  return found !== undefined
 }
 
 /** The first bytes of every HTTP/2 connection. No method of HTTP/1 begins like this. */

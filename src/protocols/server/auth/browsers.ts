@@ -28,7 +28,10 @@ export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
 
 const PROXY_HEADERS = [
   'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-method',
   'x-forwarded-uri',
+  'x-original-method',
   'x-original-uri',
   'x-original-url',
   'x-real-ip',

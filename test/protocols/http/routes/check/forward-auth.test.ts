@@ -197,19 +197,11 @@ describe('the address of a client', () => {
     remoteAddress,
   })
 
-  test('comes from a trusted proxy', async () => {
+  test.each(['127.0.0.1', '198.51.100.7'])('comes from the proxy at %s', async (proxy) => {
     for (const client of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) {
-      const reply = await data.inject(spoof(client, '127.0.0.1'))
+      const reply = await data.inject(spoof(client, proxy))
       expect(reply.headers.ratelimit).toBe('"api";r=1;t=30')
     }
-  })
-
-  test('is that of the peer if it is not trusted', async () => {
-    const statuses = []
-    for (const client of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) {
-      statuses.push((await data.inject(spoof(client, '198.51.100.7'))).statusCode)
-    }
-    expect(statuses).toEqual([204, 204, 403])
   })
 
   test('comes from the headers of any peer on a Unix socket', async () => {
