@@ -27,6 +27,9 @@ Ports:
   WEIR_LISTEN      Weir's own API, which "weir explain" needs (default: a free
                    port on 127.0.0.1)
 
+Gateways need no credentials, unless you set WEIR_DATA_TOKEN_FILE or
+GRPC_CLIENT_TLS_CACERT, or open WEIR_LISTEN or WEIR_REDIS to other machines.
+
 These variables also apply to "weir serve --rls". Switches are off by default.
   SHADOW_MODE
       no call is refused
@@ -51,6 +54,8 @@ These variables also apply to "weir serve --rls". Switches are off by default.
   GRPC_MAX_CONNECTION_AGE, GRPC_MAX_CONNECTION_AGE_GRACE
       when a gateway must reconnect, and how long its open calls then have
       (defaults: never, and 1h)
+  GRPC_CLIENT_TLS_SAN
+      a name that the client certificate of a gateway must have
   CONFIG_GRPC_XDS_CLIENT_ADDITIONAL_HEADERS, CONFIG_GRPC_XDS_NODE_METADATA
       sent to the xDS server: name:value,... and name=value,...
   XDS_CLIENT_MAX_MSG_SIZE_IN_BYTES
@@ -184,8 +189,6 @@ advice as mend. A check does not pass when:
   keys        the fullest table of keys is 80 % full
   event-loop  a recent tick was more than 150 ms late (fails above 500 ms)
   overload    requests were refused with 503 in the last minute
-  proxies     a rule uses addresses, and a proxy that is not trusted has
-              forwarded one in the last 5 minutes
   overshoot   an overshoot is above a quarter of its burst, so customers can
               notice it. Or, in the last two minutes, this node has forwarded
               most checks of a rule with overshoot, or an owner had too many

@@ -154,8 +154,6 @@ export interface NodeStatus extends Readiness {
   readonly startProblem?: { readonly cause: string; readonly detail: string } | undefined
   /** Requests of the last minute that were refused with 503 because of overload. */
   readonly overloaded?: number
-  /** Some peers whose forwarded client addresses were ignored in the last five minutes. */
-  readonly untrustedProxies?: readonly string[]
   /** Rules that this node lacks, and that checks have named in the last five minutes. */
   readonly unknownRules?: readonly string[]
   /** Members that have failed, until they return or an operator forgets them. */

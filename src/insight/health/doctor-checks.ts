@@ -1,5 +1,4 @@
 import { relayMs } from '../../../cluster/timing.ts'
-import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import type { MemberReport, NodeStatus } from '../../runtime/node-api.ts'
 import type { DoctorResult } from '../../runtime/status/doctor-result.ts'
 import type { MissingMember } from '../../telemetry/timeline/timeline.ts'
@@ -70,7 +69,6 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['keys', checkKeys],
   ['event-loop', checkEventLoop],
   ['overload', checkOverload],
-  ['proxies', checkProxies],
   ['overshoot', checkOvershoot],
   ['partition', checkPartition],
   ['copies', checkCopies],
@@ -354,14 +352,6 @@ function checkOverload({ overloaded = 0 }: NodeStatus): ReturnType<DoctorCheck> 
   if (overloaded === 0) return pass('no request was refused with 503 in the last minute')
   const detail = `requests refused with 503 in the last minute, because of overload: ${overloaded}`
   return fail(detail, ADVICE.eventLoop)
-}
-
-function checkProxies({ untrustedProxies = [] }: NodeStatus): ReturnType<DoctorCheck> {
-  if (untrustedProxies.length === 0)
-    return pass('no forwarded address that rules use was ignored in the last 5 minutes')
-  const addresses = untrustedProxies.map((address) => canonicalAddress(address) ?? address)
-  const detail = `client addresses from ${addresses.join(', ')} are ignored, so all clients of such a proxy have the same {ip}`
-  return warn(detail, 'if these are your proxies, add their network to --trusted-proxies')
 }
 
 function checkPartition(status: NodeStatus): ReturnType<DoctorCheck> {

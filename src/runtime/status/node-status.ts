@@ -26,7 +26,6 @@ export interface EdgeStatus extends Readiness {
   readonly clockErrorMs: number
   readonly joinProblems: readonly JoinProblem[]
   readonly overloaded: number
-  readonly untrustedProxies: readonly string[]
   readonly unknownRules: readonly string[]
   readonly overshootForwards: readonly RuleForwards[]
   readonly noticeableOvershoots: readonly NoticeableOvershoot[]
@@ -62,7 +61,6 @@ export function nodeStatus(
     ...refusalStatus(replica),
     joinProblems: edge.joinProblems,
     overloaded: edge.overloaded,
-    ...(edge.untrustedProxies.length > 0 && { untrustedProxies: edge.untrustedProxies }),
     ...(edge.unknownRules.length > 0 && { unknownRules: edge.unknownRules }),
     ...(edge.overshootForwards.length > 0 && { overshootForwards: edge.overshootForwards }),
     ...(edge.noticeableOvershoots.length > 0 && {

@@ -1,7 +1,6 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { Rule } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
-import { usesAddress } from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
@@ -105,9 +104,6 @@ export class Status {
       clockErrorMs: driver.clockErrorMs,
       joinProblems: joinProblems.current,
       overloaded: metrics.checks.recentAnswers.overloaded,
-      untrustedProxies: driver.book.definitions.some(usesAddress)
-        ? metrics.checks.recentAnswers.untrustedProxies
-        : [],
       unknownRules: [...metrics.checks.unknownRules.checksByName.keys()],
       overshootForwards: this.overshootForwards.recent(),
       noticeableOvershoots: noticeableOvershoots(driver),

@@ -2,7 +2,6 @@
 export const RECENT_SECONDS_MAX = 300
 const MS_PER_SECOND = 1_000
 const OVERLOAD_SECONDS = 60
-const UNTRUSTED_PROXIES_MAX = 5
 
 /** The answers of each of the last seconds, the latest last. All lists have the same length. */
 export interface AnswersPerSecond {
@@ -29,8 +28,6 @@ interface AnswersOfSecond
   extends Record<Exclude<keyof AnswersPerSecond, 'lastSecond' | 'overshootRule'>, number> {
   overshootRule: string
   overloaded: number
-  /** The last peer whose forwarded client address was ignored. */
-  untrustedProxy?: string
 }
 
 function noAnswers(): AnswersOfSecond {
@@ -59,13 +56,6 @@ export class RecentAnswers {
   get overloaded(): number {
     const seconds = [...this.#past.slice(1 - OVERLOAD_SECONDS), this.present]
     return seconds.reduce((sum, { overloaded }) => sum + overloaded, 0)
-  }
-
-  /** Peers whose forwarded client addresses were ignored in the kept seconds, the latest first. */
-  get untrustedProxies(): string[] {
-    const seconds = [...this.#past, this.present].reverse()
-    const addresses = new Set(seconds.flatMap(({ untrustedProxy }) => untrustedProxy ?? []))
-    return [...addresses].slice(0, UNTRUSTED_PROXIES_MAX)
   }
 
   /** Begins a new second when it is time. Call it several times a second. */

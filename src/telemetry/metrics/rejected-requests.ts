@@ -76,11 +76,6 @@ export class RejectedRequests {
     this.#unauthorized[reason].inc()
   }
 
-  /** The client address in a request of this peer was ignored, because it is no trusted proxy. */
-  noteProxy(address: string): void {
-    this.#recentAnswers.present.untrustedProxy = address
-  }
-
   countUnmerged(result: MergeResult): void {
     for (const reason of UNMERGED_REASONS) {
       if (result[reason] > 0) this.#unmerged[reason].inc(result[reason])

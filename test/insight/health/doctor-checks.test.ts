@@ -116,7 +116,6 @@ const PROBLEMS: [
   ['overshoot', 'warn', 'too many keys near their limits', forwards({ overflow: 1 })],
   ['overshoot', 'warn', 'because of "later"', forwards({ later: 99 })],
   ['callers', 'fail', 'limit nothing: api', { unknownRules: ['api'] }],
-  ['proxies', 'warn', 'from 10.0.0.5 are', { untrustedProxies: ['::ffff:10.0.0.5'] }],
   ['ready', 'fail', 'n1 is leaving', { ready: false, state: 'leaving' }],
   [
     'reload',

@@ -93,7 +93,6 @@ export const StatusBody = Type.Object({
       cost: Type.Number(),
     }),
   ),
-  untrustedProxies: optionalList(Type.String()),
   unknownRules: optionalList(Type.String()),
   missing: optionalList(
     Type.Object({ id: Type.String(), name: Type.String(), since: Type.String() }),

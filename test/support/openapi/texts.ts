@@ -186,8 +186,6 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     noticeableOvershoots:
       'the rules whose overshoot is above a quarter of a burst with this many nodes, in tokens',
     overloaded: 'requests refused with 503 in the last minute',
-    untrustedProxies:
-      'up to five peers whose forwarded client addresses were ignored in the last 5 minutes',
     unknownRules: 'rules that the node lacks, and that checks have named in the last 5 minutes',
     nodeProblems: 'what other nodes report about themselves',
     keyrings: 'the cluster keys of each member',

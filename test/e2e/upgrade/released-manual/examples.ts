@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from 'vitest'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
-import { lineOf } from '../../../support/manual/page-examples.ts'
+import { example, lineOf } from '../../../support/manual/page-examples.ts'
 import { startNode, stopProcess } from '../../../support/processes/real-node.ts'
 import { type Bench, RULES } from './bench.ts'
 import type { Listed } from './coverage.ts'
@@ -9,6 +9,7 @@ import type { Listed } from './coverage.ts'
 // The examples in the manual of `PREVIOUS_RELEASE` that the present guides do not have: those that have changed or
 // vanished, and those of the reference. After a release, empty `CHANGED`.
 
+const ENVOY = 'docs/applications/envoy.md'
 const KUBERNETES = 'docs/operation/kubernetes.md'
 
 /** Runs functions that reserve tokens with the rules of the bench, and returns the result of `call`. */
@@ -68,6 +69,39 @@ const CHANGED: readonly Listed<Bench>[] = [
       expect(await bench.shell(line, `--admin ${bench.node.admin}`)).toMatch(/"suspended".*until/)
     },
   })),
+  {
+    page: ENVOY,
+    language: 'sh',
+    text: 'weir serve --rls',
+    step: {
+      changelog: '--open-access',
+      from: ' --rls-config',
+      to: ' --open-access --rls-config',
+      failure: /data_token_missing/,
+    },
+    async run(code, bench) {
+      const limits = bench.files.write('limits.yaml', bench.block(ENVOY, 'yaml', 'descriptors:'))
+      const [, , ...flags] = code
+        .trim()
+        .replace(':8081', ':0')
+        .replace('limits/', limits)
+        .split(' ')
+      const listeners = ['--listen', '127.0.0.1:0', '--admin', '127.0.0.1:0']
+      const node = await startNode('n', [...flags, ...listeners, '--peer-listen', 'none'])
+      onTestFinished(() => stopProcess(node.process, 'SIGKILL'))
+      expect(node.rls).toContain('0.0.0.0')
+    },
+  },
+  {
+    page: ENVOY,
+    language: 'yaml',
+    text: 'name: envoy.filters.http.ratelimit',
+    // The present filter, which a real Envoy runs, has only the token in addition.
+    async run(code) {
+      const present = example(ENVOY, 'yaml', 'name: envoy.filters.http.ratelimit')
+      expect(present.replace(/ *initial_metadata:.*\n/, '').trim()).toBe(code.trim())
+    },
+  },
   {
     page: KUBERNETES,
     language: 'sh',
