@@ -70,8 +70,8 @@ static_resources:
                       domain: shop
                       rlqs_server:
                         envoy_grpc: { cluster_name: weir }
-                        # If the node has an access token, give it to Envoy in this variable.
-                        initial_metadata: [{ key: weir-token, value: "%ENVIRONMENT(WEIR_TOKEN)%" }]
+                        # If the node has an access token, write it here.
+                        initial_metadata: [{ key: weir-token, value: TOKEN }]
                       bucket_matchers:
                         matcher_list:
                           matchers:

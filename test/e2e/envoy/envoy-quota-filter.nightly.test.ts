@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { TokenBucket } from '../../../src/protocols/envoy/quota-protocol.ts'
 import { envoyPackage } from '../../support/envoy/envoy.ts'
 import { bucketOf } from '../../support/envoy/quotas/quota-client.ts'
@@ -58,7 +58,7 @@ async function newUser(user: string, through = envoy) {
   }
 }
 
-test('the recipe sends the access token of its variable', async () => {
+test('the recipe sends the access token', async () => {
   const token = 'a'.repeat(32)
   const rules = `version: 1
 rules:
@@ -68,9 +68,7 @@ rules:
     limits: [{ rate: 2/m }]`
   const access = ['--data-token-file', folderOfTest().write('data.token', token)]
   const cluster = await clusterOfTest(1, rules, ['--rls', '127.0.0.1:0', ...access])
-  vi.stubEnv('WEIR_TOKEN', token)
-  onTestFinished(() => void vi.unstubAllEnvs())
-  const own = await QuotaEnvoy.start(folder, { nodes: [cluster.named('n1').rls ?? ''] })
+  const own = await QuotaEnvoy.start(folder, { nodes: [cluster.named('n1').rls ?? ''], token })
   onTestFinished(() => own.kill())
   // Without an assignment, Envoy admits all requests.
   await expect.poll(() => own.admitted('ada'), { timeout: PATIENCE_MS }).toBe(0)
