@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { endOfStartWait } from '../../src/cli/server/start-wait.ts'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { asInPreviousRelease } from '../../src/control/previous-release.ts'
+import { parseRules } from '../../src/rules/loading/load.ts'
 import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
@@ -31,14 +32,14 @@ const AGE_MS = NOW_MS - SECOND_MS
 
 /** The version of each sample's rules after the upgrade steps, as release 0.8.0 computes it. */
 const VERSIONS_AFTER_STEPS: Readonly<Record<string, string>> = {
-  '0.1.0': '1956f741ccedd9b7',
-  '0.2.0': '9dbe3580d6affce1',
-  '0.3.0': '362abccb92906419',
-  '0.4.0': 'b016d76178f55bf9',
-  '0.5.0': '3ecb5705304799c4',
-  '0.6.0': 'f9596cddbd8d7cea',
-  '0.7.0': '534386472049ce94',
-  '0.8.0': '534386472049ce94',
+  '0.1.0': 'a49afcc0c746febf',
+  '0.2.0': 'f0e57856914f43dc',
+  '0.3.0': 'd81270b72d1727ad',
+  '0.4.0': '254dd5829c050549',
+  '0.5.0': '08ad623dc5f826d5',
+  '0.6.0': '3ea52d18b93ead84',
+  '0.7.0': 'de6cb4efae73d401',
+  '0.8.0': 'de6cb4efae73d401',
 }
 
 /** What a node logs when it has read the files. */
@@ -263,4 +264,15 @@ describe.each(releasesSince('0.5.0'))('a node with the keyring of release %s', (
       remaining: 4_999,
     })
   })
+})
+
+test('rules that rely on the defaults have the version that release 0.8.0 gives them', () => {
+  const rules = `version: 1
+tiers: { free: { limits: [{ rate: 5/month }] } }
+rules:
+  - { name: plans, tier: '{descriptor.plan}', tier_default: free }
+  - { name: pages, match: { path: /Docs/ }, key: '{path}', limits: [{ rate: 5/m }] }
+  - { name: regions, regions: lease, limits: [{ rate: 500/m }] }
+`
+  expect(parseRules(rules, 'rules.yaml').version).toBe('ee6a1bd771211192')
 })

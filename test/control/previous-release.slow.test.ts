@@ -42,7 +42,7 @@ test.each([
   let left = 1_000
   const takeAtAll = async () => {
     for (const node of cluster.nodes.keys()) {
-      const check = { rule: 'api', key: 'acme', cost: 10, descriptor, usage: 'also' } as const
+      const check = { rule: 'api', key: 'acme', cost: 10, descriptor, usage: true }
       left -= 10
       expect((await cluster.check(check, node)).remaining).toBe(left)
     }

@@ -166,7 +166,7 @@ export class RulesReloader {
       await setImmediate()
       const { definition, version } = fileLimits.file
       const changes = differences(definition, book.definition)
-      // `0/s` and `0/month` have the same version.
+      // `0/s` and `0/month` have the same version, and so have exact paths and default ones.
       const isChanged = book.version !== version || changes.length > 0
       const limits = book.definition.descriptorLimits
       if (changes.length === 0 && definition.descriptorLimits?.version !== limits?.version)

@@ -86,6 +86,13 @@ export class MixedCluster {
     await within(DEADLINE_MS, async () => (await fetch(`${url}/readyz`)).ok, POLL_MS)
   }
 
+  /** Stops all nodes in order, and then starts a version in their places. */
+  async restartAll(version: Version): Promise<void> {
+    await Promise.all(this.running.map(({ node }) => endNode(node, 'SIGTERM')))
+    await Promise.all(this.names.map((name) => this.#launch(name, version)))
+    await this.#cluster.settled(this.names.length)
+  }
+
   /** Waits until all nodes reach each other and have the same ring. */
   async agreeOnRing(): Promise<void> {
     const agree = async () => {

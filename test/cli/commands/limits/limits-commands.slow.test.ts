@@ -117,6 +117,24 @@ describe('weir limits', () => {
   })
 })
 
+test('weir limits reads the name of a tier in each spelling', async () => {
+  await weir('set', '--tier', 'Free', '--limits', '7/m')
+  expect(await limitOf('api', 'acme')).toBe(7)
+  const lines = [' FREE ', 'Free', 1].map((tier, at) => {
+    return JSON.stringify({ tier, limits: [{ rate: `${8 + at}/month` }] })
+  })
+  expect(await weir('import', write('tiers.ndjson', lines.join('\n')))).toMatch(/^ok/)
+  expect(await limitOf('api', 'acme')).toBe(9)
+  expect(await weir('get', '--tier', '1')).toMatch('10/month')
+  const grant = ['--rule', 'api', '--key', 'acme', '--amount', '5', '--id', 'ticket']
+  expect(await weir('grant', ...grant, '--tier', 'FREE')).toMatch(/^ok/)
+  const usage = ['usage', '--rule', 'api', '--key', 'acme', '--tier', 'FREE']
+  expect(await run([...usage, '--admin', admin], terminal)).toBe('ok')
+  expect(terminal.printed.join('\n')).toMatch('in tier free')
+  await weir('rm', '--tier', 'FREE')
+  expect(await limitOf('api', 'other')).toBe(5)
+})
+
 test('weir limits shows all errors of the node', async () => {
   const limits = '[{"rate":"x","burst":0.5}]'
   const result = await weir('set', '--rule', 'per-usr', '--key', 'a', '--limits', limits)
