@@ -71,6 +71,8 @@ export interface RuleDefinition {
   /** Absent: the option `headers` of the node. */
   readonly headers?: HeaderFamily
   readonly onPartition?: OnPartition
+  /** The file names no policy, and `onPartition` replaces a default that the rule cannot have. */
+  readonly isPolicyImplied?: true
   /** As it is written; see `overshootOf`. Absent: 0. */
   readonly overshoot?: Overshoot
   /** Whether other nodes can hold leases of hot keys. Absent: small ones, far below the limit. */
@@ -99,6 +101,8 @@ export interface RuleDefinition {
   readonly adapt?: AdaptDefinition
   /** Requests to which the rule applies. Absent: all that have a key. */
   readonly match?: RequestPattern
+  /** As it is written, for the version of the rules. `match` and `key` have its effect. */
+  readonly loosePaths?: boolean
   /** Absent: the rule only applies to checks that name it. */
   readonly key?: KeyTemplate
   /** See `KeyForm`. Only rules of a configuration of envoyproxy/ratelimit have it. */

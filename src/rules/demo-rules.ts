@@ -18,7 +18,6 @@ rules:
   - name: plans
     tier: '{descriptor.plan}'
     tier_default: free
-    tiers_count: together
 tiers:
   free: { limits: [{ rate: 100/month }] }
   premium: { limits: [{ rate: 10000/month }] }

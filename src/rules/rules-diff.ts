@@ -101,7 +101,7 @@ function describeRule(rule: RuleDefinition): Description {
     mode: rule.mode,
     methods: match?.methods?.join(', '),
     path: match?.path?.text,
-    'loose paths': match?.path && !match.path.isLoose ? 'false' : undefined,
+    'loose paths': rule.loosePaths === false ? 'false' : undefined,
     'paths left out': match?.exceptPaths?.map(({ text }) => text).join(', '),
     host: match?.host?.text,
     ip: match?.client?.text,

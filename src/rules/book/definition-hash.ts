@@ -1,15 +1,34 @@
 import { createHash } from 'node:crypto'
-import type { RulesDefinition } from '../definition.ts'
+import type { RuleDefinition, RulesDefinition } from '../definition.ts'
+import type { KeyTemplate } from '../matching/key-template.ts'
+import { pathPattern } from '../matching/request-pattern.ts'
 
 const VERSION_DIGITS = 16
 
 /** The version of rules: equal for equal definitions. */
 export function definitionHash({ descriptorLimits, ...lists }: RulesDefinition): string {
   const hash = createHash('sha256')
-  for (const text of canonicalTexts({ ...lists, descriptorLimits: descriptorLimits?.version })) {
-    hash.update(text)
-  }
+  const rules = lists.rules.map(withoutDefaults)
+  const texts = canonicalTexts({ ...lists, rules, descriptorLimits: descriptorLimits?.version })
+  for (const text of texts) hash.update(text)
   return hash.digest('hex').slice(0, VERSION_DIGITS)
+}
+
+/** Releases have different defaults. Without them, an unchanged file has one version in all releases. */
+function withoutDefaults({ loosePaths, isPolicyImplied, ...others }: RuleDefinition): object {
+  const rule = isPolicyImplied ? { ...others, onPartition: undefined } : others
+  if (loosePaths !== undefined) return rule
+  const { match, key, onMissingKey } = rule
+  const exact = ({ text, parts }: KeyTemplate) => ({
+    text,
+    parts: parts.map((part) => (typeof part === 'object' ? { ...part, isLoose: undefined } : part)),
+  })
+  return {
+    ...rule,
+    match: match?.path ? { ...match, path: pathPattern(match.path.text, false) } : match,
+    key: key && exact(key),
+    onMissingKey: typeof onMissingKey === 'string' ? onMissingKey : exact(onMissingKey),
+  }
 }
 
 /** The canonical JSON in parts, because there can be hundreds of thousands of overrides. */

@@ -98,7 +98,8 @@ function compileRule(
   const [missing = 'deny', withoutAnyKey] = [rule.on_missing_key ?? []].flat()
   const headers = rule.headers ?? defaults.headers
   const onPartition = rule.on_partition ?? inheritedPolicy(rule, defaults.on_partition)
-  const hasLoosePaths = rule.loose_paths ?? defaults.loose_paths ?? true
+  const loosePaths = rule.loose_paths ?? defaults.loose_paths
+  const hasLoosePaths = loosePaths ?? true
   const overshoot = parseOvershoot(rule.overshoot)
   return {
     name,
@@ -107,6 +108,7 @@ function compileRule(
     ...(headers !== undefined && { headers }),
     ...(rule.priority !== undefined && { priority: rule.priority }),
     ...(onPartition !== undefined && { onPartition }),
+    ...(onPartition && !(rule.on_partition ?? defaults.on_partition) && { isPolicyImplied: true }),
     cost: rule.cost ?? 1,
     ...(overshoot !== undefined && { overshoot }),
     ...(rule.leases !== undefined && { leases: rule.leases }),
@@ -115,6 +117,7 @@ function compileRule(
     ...(block !== undefined && { blockMs: required(parseDuration(block)) }),
     ...(rule.adapt !== undefined && { adapt: compileAdapt(rule.adapt) }),
     ...(match !== undefined && { match: compilePattern(match, hasLoosePaths) }),
+    ...(loosePaths !== undefined && { loosePaths }),
     ...(key !== undefined && { key: compileKey(key, hasLoosePaths) }),
     onMissingKey:
       missing === 'deny' || missing === 'skip' ? missing : compileKey(missing, hasLoosePaths),
