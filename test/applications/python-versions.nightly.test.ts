@@ -78,7 +78,7 @@ describe.for([
     for (const [name, result] of results) {
       expect(result, name).toMatchObject({ smallPassed: 20, statuses: [200, 429] })
     }
-    expect(log).toMatch(/each process counts it alone \(unknown_rule\).*limits_from_request: true/)
+    expect(log).toMatch(/each process counts alone \(unknown_rule\).*limits_from_request: true/)
     expect(log).not.toContain('storage unreachable')
   })
 })

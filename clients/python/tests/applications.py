@@ -28,6 +28,7 @@ from weir.django import answer_of, async_client, client, rate_limit
 settings.configure(
     ALLOWED_HOSTS=["*"],
     SECRET_KEY="test",
+    WEIR={"on_failure": "closed"},
     DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ""}},
     REST_FRAMEWORK={"UNAUTHENTICATED_USER": None, "DEFAULT_AUTHENTICATION_CLASSES": []},
 )
@@ -87,7 +88,7 @@ def application(kind: str, limits: list[Options], handler: Any) -> Iterator[Any]
         return
     if "flask" in kind:
         app = flask.Flask(__name__)
-        view = _view(handler, lambda one: one.environ["weir.answer"], *[flask.Response] * 2)
+        view = _view(handler, lambda one: one.environ.get("weir.answer"), *[flask.Response] * 2)
         for route in PATHS:
             app.add_url_rule(
                 route, route, view, methods=METHODS, defaults={"request": flask.request}
@@ -95,7 +96,7 @@ def application(kind: str, limits: list[Options], handler: Any) -> Iterator[Any]
         for one in reversed(limits):
             app.wsgi_app = wsgi.RateLimitMiddleware(app.wsgi_app, client(), **one)
     else:
-        view = _view(handler, lambda one: one.scope["weir.answer"], Response, StreamingResponse)
+        view = _view(handler, lambda one: one.scope.get("weir.answer"), Response, StreamingResponse)
         app = Starlette(routes=[Route(route, view, methods=METHODS) for route in PATHS])
         if "fastapi" in kind:
             app = FastAPI()
@@ -123,14 +124,17 @@ def api_view(handler: Any, *throttles: Any, **more: Any) -> Any:
 
 
 def call(kind: str, app: Any, method: str = "POST", route: str = "/", **fields: str) -> Reply:
+    """The field `peer` is the address from which the request comes."""
+    peer = fields.pop("peer", "192.0.2.1")
     if "wsgi" in kind:
-        address = {"REMOTE_ADDR": "192.0.2.1"}
+        address = {"REMOTE_ADDR": peer}
         body = bytes(int(fields.get("content-length", 0)))
         got = Client(app).open(
             route, method=method, headers=fields, data=body, environ_base=address, buffered=True
         )
         return Reply(got.status_code, {name.lower(): text for name, text in got.headers})
     connection = Connection(method, route, **fields)
+    connection.scope["client"] = peer, 1
     asyncio.run(connection.serve(app))
     start = connection.sent[0]
     return Reply(

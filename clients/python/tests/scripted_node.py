@@ -29,6 +29,10 @@ def decision(allowed: bool = True, **fields: object) -> bytes:
     return response(body, headers='RateLimit: "api/2";r=1\r\nX-RateLimit-Limit: 5\r\n')
 
 
+def is_of_preflight(check: dict[str, Any]) -> bool:
+    return check.get("cost") == 0 or check.get("key", "").startswith("preflight")
+
+
 class ScriptedNode(ThreadingTCPServer):
     daemon_threads = True
     request_queue_size = 128
@@ -37,6 +41,8 @@ class ScriptedNode(ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
         self.requests: list[tuple[str, dict[str, Any]]] = []
+        self.authorization: str | None = None
+        """That of the last request."""
         self.connections = 0
         self.disconnected = threading.Event()
         self.respond: Callable[[dict[str, Any]], Iterable[bytes]] = lambda body: [
@@ -63,7 +69,9 @@ class _Handler(StreamRequestHandler):
                 if line.startswith(b"["):
                     path, body = "line", json.loads(line)[0][2]
                 else:
-                    length = int(parse_headers(self.rfile).get("content-length", 0))
+                    headers = parse_headers(self.rfile)
+                    self.server.authorization = headers.get("authorization")
+                    length = int(headers.get("content-length", 0))
                     path = line.split()[1].decode()
                     body = json.loads(self.rfile.read(length) or "{}")
                 self.server.requests.append((path, body))

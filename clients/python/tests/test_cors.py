@@ -7,10 +7,10 @@ from contextlib import closing
 from typing import Any, NamedTuple
 
 import pytest
-from applications import KINDS, application, call, setting
+from applications import KINDS, application, call, key_of, setting
 from flask import Flask
 from flask_cors import CORS
-from scripted_node import PATIENCE_MS, ScriptedNode, decision, response
+from scripted_node import PATIENCE_MS, ScriptedNode, decision, is_of_preflight, response
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -18,8 +18,8 @@ from starlette.responses import HTMLResponse
 from starlette.routing import Route
 
 from weir import AsyncClient, Client, asgi, wsgi
-from weir._cors import Preflights
 from weir.django import rate_limit
+from weir.testing import FakeNode
 
 ORIGIN = "https://app.example"
 CALL = {"origin": ORIGIN}
@@ -96,7 +96,7 @@ def starlette_app(client: AsyncClient, is_cors_first: bool) -> Send:
 def send(request: pytest.FixtureRequest, node: ScriptedNode) -> Iterator[Send]:
     handled.clear()
     calls = itertools.count()
-    node.respond = lambda check: [decision(check.get("cost") == 0 or next(calls) < LIMIT)]
+    node.respond = lambda check: [decision(is_of_preflight(check) or next(calls) < LIMIT)]
     is_flask = "flask" in request.param
     kind, build = (Client, flask_app) if is_flask else (AsyncClient, starlette_app)
     client: Any = kind(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)
@@ -151,7 +151,7 @@ def test_a_preflight_passes_functions_that_need_credentials(
     limit = {"rule": "api", option: lambda _: 1 / 0}
     with setting(node.url), application(kind, [limit], lambda _: (b"", {})) as app:
         assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 200
-        assert node.requests == [("/v1/check", {"rule": "api", "key": "192.0.2.1/32", "cost": 0})]
+        assert node.requests[0] == ("/v1/check", {"rule": "api", "key": "192.0.2.1/32", "cost": 0})
         node.always(response({"code": "invalid_request", "detail": "No plan."}, 400))
         assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 200
 
@@ -166,41 +166,59 @@ def test_a_block_applies_to_a_preflight_with_invalid_limits(node: ScriptedNode, 
         assert call(kind, app, "OPTIONS", "/", **PREFLIGHT).status == 429
 
 
-def test_counts_of_preflights_are_bounded_and_last_a_minute(
-    monkeypatch: pytest.MonkeyPatch,
+def guess(kind: str, app: Any, **fields: str) -> int:
+    return call(kind, app, "OPTIONS", "/", **PREFLIGHT, **fields).status
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    ("options", "fields"),
+    [
+        ({}, {}),
+        ({"key": key_of}, {}),
+        ({"key": key_of}, {"x-key": "ada"}),
+        ({"cost": lambda _: 0}, {}),
+    ],
+    ids=["address", "no key", "key", "cost of the body"],
+)
+def test_a_handler_for_all_methods_gets_five_guesses(
+    kind: str, options: dict[str, Any], fields: dict[str, str]
 ) -> None:
-    monkeypatch.setattr("weir._cors.monotonic", lambda: 0)
-    preflights = Preflights()
-
-    def passing() -> int:
-        return [preflights.count(f"key-{at}", f"2001:db8::{at}") for at in range(1100)].count(0)
-
-    assert (passing(), preflights.count("a", "2001:db8::1")) == (1000, 60)
-    preflights.earn("2001:db8::2")
-    preflights.earn("192.0.2.1")
-    assert passing() == 1
-    monkeypatch.setattr("weir._cors.monotonic", lambda: 60)
-    assert passing() == 1000
-    addresses = (f"10.0.{at // 256}.{at % 256}" for at in range(10_000))
-    assert not any(preflights.count("a", address) for address in addresses)
-    assert passing() == 1000
+    limit = {"rule": "api", **options}
+    with (
+        FakeNode({"api": 5}) as node,
+        setting(node.url),
+        application(kind, [limit], lambda _: (b"", {})) as app,
+    ):
+        assert [guess(kind, app, **fields) for _ in range(8)] == [200] * 5 + [429] * 3
 
 
-@pytest.mark.parametrize("requests", [0, 1700])
-def test_a_flood_of_addresses_as_keys_ends(monkeypatch: pytest.MonkeyPatch, requests: int) -> None:
-    monkeypatch.setattr("weir._cors.monotonic", lambda: 0)
-    preflights, allowance = Preflights(), 1000 + requests
-    for _ in range(requests):
-        preflights.earn("192.0.2.1")
-    assert [preflights.count("192.0.2.2", "192.0.2.1") for _ in range(2800)].count(0) == allowance
-    assert preflights.count("a", "192.0.2.2") == 0
-    keys = (f"10.0.{at // 256}.{at % 256}/32" for at in range(12_000))
-    assert [preflights.count(key, "192.0.2.1") for key in keys].count(0) == 4 * allowance
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"key": key_of},
+        {"key": lambda request: key_of(request) or "192.0.2.1"},
+        {"key": key_of, "limits": lambda request: [{"rate": "9/d" if key_of(request) else "1/d"}]},
+        {"skip": key_of},
+    ],
+    ids=["key", "key or address", "plan", "skip"],
+)
+def test_browsers_whose_requests_pass_are_never_refused(kind: str, options: dict[str, Any]) -> None:
+    limit = {"rule": "api", **options}
+    with (
+        FakeNode({"api": 2}) as node,
+        setting(node.url),
+        application(kind, [limit], lambda _: (b"", {})) as app,
+    ):
+        for user in "aabbccdd":
+            assert guess(kind, app) == 200
+            assert call(kind, app, "POST", "/", **CALL, **{"x-key": user}).status == 200
 
 
 def test_flask_cors_serves_a_customer_if_the_plan_of_visitors_is_0(node: ScriptedNode) -> None:
     visitor = decision(False, reason="blocked", blockedByPlan=True)
-    node.respond = lambda check: [visitor if check.get("cost") == 0 else decision(True)]
+    node.respond = lambda check: [visitor if is_of_preflight(check) else decision(True)]
     with closing(Client(node.url, on_failure="closed", deadline_ms=PATIENCE_MS)) as client:
         send = flask_app(client, is_cors_first=False)
         assert {send("OPTIONS", "/api", PREFLIGHT).status for _ in range(100)} == {200}

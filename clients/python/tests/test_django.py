@@ -13,7 +13,7 @@ from django.http import HttpResponse, StreamingHttpResponse
 from django.test import AsyncClient, Client, override_settings
 from django.urls import clear_url_caches, path
 from django.utils.asyncio import async_unsafe
-from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
+from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, is_of_preflight, response
 
 from weir import RequestError
 from weir.django import answer_of, client, rate_limit
@@ -114,6 +114,12 @@ def test_counts_only_failed_logins(get: Get, node: ScriptedNode, count: object) 
     assert node.requests[2:] == [("/v1/settle", {"reservation": "r", "cost": 0})]
 
 
+def test_a_number_from_count_replaces_the_cost(get: Get, node: ScriptedNode) -> None:
+    node.always(decision(reservation="r"))
+    get(cost=4000, count=lambda *_: 30_000)
+    assert node.requests[1:] == [("/v1/settle", {"reservation": "r", "cost": 30_000})]
+
+
 def test_returns_the_permit_once_however_the_view_ends(get: Get, node: ScriptedNode) -> None:
     node.always(decision(permit=True))
     assert get(lambda _: HttpResponse(" ".join(paths_of(node)))).content == b"/v1/check"
@@ -137,7 +143,7 @@ def test_works_with_cors_in_either_order(
 ) -> None:
     global site_limit
     site_limit = rate_limit("api")
-    node.respond = lambda check: [decision(check.get("cost") == 0)]
+    node.respond = lambda check: [decision(is_of_preflight(check))]
     preflight = {"origin": ORIGIN, "access-control-request-method": "GET"}
     assert serve(pytest.fail, is_async, layers, "options", **preflight).status_code == 200
     reply = serve(pytest.fail, is_async, layers, origin=ORIGIN)
@@ -159,7 +165,8 @@ def test_a_throttle_believes_only_the_declared_proxies(node: ScriptedNode) -> No
     serve(view, False, [], "get", **headers)
     with override_settings(REST_FRAMEWORK=settings.REST_FRAMEWORK | {"NUM_PROXIES": 1}):
         serve(view, False, [], "get", **headers)
-    assert [body["key"] for _, body in node.requests] == ["127.0.0.1/32", "2001:db8::/64"]
+    keys = [body["key"] for _, body in node.requests if "key" in body]
+    assert keys == ["127.0.0.1/32", "2001:db8::/64"]
 
 
 def test_names_mistakes_in_the_setup() -> None:
@@ -174,9 +181,9 @@ def test_names_mistakes_in_the_setup() -> None:
 
 
 def test_logs_a_mistake_in_the_setup(node: ScriptedNode, caplog: pytest.LogCaptureFixture) -> None:
-    problem = {"status": 400, "code": "unknown_rule", "detail": "apii is not defined"}
+    problem = {"status": 400, "code": "invalid_limits", "detail": "No rate."}
     node.always(response(problem, 400, "Content-Type: application/problem+json\r\n"))
     with pytest.raises(RequestError):
-        serve(rate_limit("apii")(hello), False, [])
+        serve(rate_limit("api")(hello), False, [])
     logged = [one.message for one in caplog.records if one.name == "weir"]
-    assert logged == ['The rule "apii" cannot be checked: unknown_rule: apii is not defined']
+    assert logged == ['The rule "api" cannot be checked: invalid_limits: No rate.']

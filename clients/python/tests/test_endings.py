@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
 from importlib.metadata import version
-from itertools import product
+from itertools import islice, product
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +28,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:StreamingHttpResponse must consu
 PATIENCE_SECONDS = PATIENCE_MS / 1000
 EARLY_REFUND_SECONDS = 0.03
 """The time that a wrong refund gets to arrive."""
+ADDRESS = {"REMOTE_ADDR": "192.0.2.1"}
 HELD, RETURNED = ["/v1/check"], ["/v1/check", "/v1/refund"]
 
 
@@ -113,7 +114,7 @@ def test_wsgi(node: ScriptedNode, kind: str, mode: str, shape: str, event: str) 
     work.may_end.set()
     handler = work.handler if mode == "sync" else work.async_handler
     with application(kind, [{"rule": "api"}], handler) as app:
-        body = app(create_environ(method="POST"), lambda *_: None)
+        body = app(create_environ(method="POST", environ_base=ADDRESS), lambda *_: None)
         with suppress(ZeroDivisionError):
             for _ in body:
                 if event == "disconnect":
@@ -225,3 +226,48 @@ def test_count_can_be_async_and_query(
     limit = throttle("api", count=sync_to_async(count) if is_count_async else count)
     with project(kind, api_view(async_handler if view == "async" else handler, limit)) as app:
         assert (call(kind, app).status, paths_of(node)) == (404, ["/v1/reserve", "/v1/settle"])
+
+
+@pytest.mark.parametrize("kind", [one for one in KINDS if "django" in one])
+@pytest.mark.parametrize(
+    ("is_stopped", "used", "settled"),
+    [(False, 200, [200]), (True, 200, []), (True, False, [])],
+)
+def test_a_stopped_stream_keeps_its_estimate(
+    node: ScriptedNode, kind: str, is_stopped: bool, used: int, settled: list[int]
+) -> None:
+    node.always(decision(reservation="r"))
+    has_ended = threading.Event()
+    usage = [0]
+
+    def parts() -> Iterator[bytes]:
+        usage[0] = used
+        yield from (b"first", b"last")
+
+    async def async_parts() -> AsyncIterator[bytes]:
+        usage[0] = used
+        yield b"first"
+        try:
+            await until(lambda: not is_stopped)
+        finally:
+            has_ended.set()
+
+    async def serve(app: Any) -> None:
+        browser = Connection()
+        request = asyncio.create_task(browser.serve(app))
+        await until(lambda: len(browser.sent) > 1)
+        if is_stopped:
+            browser.received.put_nowait({"type": "http.disconnect"})
+        await request
+        await until(has_ended.is_set)
+
+    stream = parts if "wsgi" in kind else async_parts
+    limit = {"rule": "api", "cost": 4000, "count": lambda *_: usage[0]}
+    with application(kind, [limit], lambda _: (stream(), {})) as app:
+        if "asgi" in kind:
+            asyncio.run(serve(app))
+        else:
+            body = app(create_environ(method="POST", environ_base=ADDRESS), lambda *_: None)
+            list(islice(body, 1 if is_stopped else None))
+            body.close()
+    assert [body["cost"] for _, body in node.requests] == [4000, *settled]

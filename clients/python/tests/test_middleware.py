@@ -3,13 +3,16 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
+from time import monotonic
 from typing import Any, NamedTuple
+from unittest.mock import ANY
 
 import pytest
 from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
 
 from weir import AsyncClient, Client, RequestError, asgi, wsgi
 
+AGE = {"ageMs": ANY}
 ADDRESS = "::ffff:192.0.2.1"
 SCOPE = {"type": "http", "method": "GET", "headers": [], "client": (ADDRESS, 1)}
 ENVIRON = {"REQUEST_METHOD": "GET", "REMOTE_ADDR": ADDRESS}
@@ -143,7 +146,7 @@ def test_sends_descriptors_and_asks_for_the_usage_only_in_the_check(
     node.always(decision(permit=True, used=800, usage=[MONTH]))
     get(node.url, descriptors=descriptors, usage=True)
     check = {"rule": "api", "key": "192.0.2.1/32", "descriptors": {"plan": "pro"}}
-    assert node.requests == [("/v1/check", check | {"usage": True}), ("/v1/refund", check)]
+    assert node.requests == [("/v1/check", check | {"usage": True}), ("/v1/refund", check | AGE)]
     assert [(one.used, one.usage[0].rate) for one in answers] == [(800, "1000/month")]
 
 
@@ -162,12 +165,12 @@ def test_refuses_a_cost_above_the_limit(get: Get, node: ScriptedNode) -> None:
     status, _, body = get(node.url, pytest.fail, cost=lambda _: 4000)
     assert (status, b"costs more than the limit" in body) == (429, True)
     with pytest.raises(RequestError, match="invalid_cost"):
-        get(node.url, cost=-1)
+        get(node.url, cost=lambda _: -1)
 
 
 def test_raises_other_errors(get: Get, node: ScriptedNode) -> None:
-    node.always(response({"code": "unknown_rule", "detail": "No such rule."}, 400))
-    with pytest.raises(RequestError, match="unknown_rule"):
+    node.always(response({"code": "unauthorized", "detail": "No token."}, 401))
+    with pytest.raises(RequestError, match=r"unauthorized: .* set the variable WEIR_TOKEN"):
         get(node.url)
 
 
@@ -182,7 +185,18 @@ def test_returns_the_permit_after_the_handler(get: Get, node: ScriptedNode) -> N
     during: list[str] = []
     get(node.url, lambda: during.extend(paths_of(node)), cost=2, limits=lambda _: [{"count": 3}])
     check = {"rule": "api", "key": "192.0.2.1/32", "cost": 2, "limits": [{"count": 3}]}
-    assert (during, node.requests) == (["/v1/check"], [("/v1/check", check), ("/v1/refund", check)])
+    assert (during, node.requests) == (
+        ["/v1/check"],
+        [("/v1/check", check), ("/v1/refund", check | AGE)],
+    )
+
+
+def test_names_the_permit_by_its_age(
+    get: Get, node: ScriptedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node.always(decision(permit=True))
+    get(node.url, lambda: monkeypatch.setattr("weir._tokens.monotonic", lambda: monotonic() + 3600))
+    assert 3_600_000 <= node.requests[1][1]["ageMs"] < 3_600_000 + PATIENCE_MS
 
 
 def test_returns_the_permit_if_the_handler_raises(get: Get, node: ScriptedNode) -> None:

@@ -35,7 +35,6 @@ def real_url() -> str:
 def test_shared(
     kind: str, scenario: Any, request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
 ) -> None:
-    request.getfixturevalue("monkeypatch").setattr("weir._cors.monotonic", lambda: 0)
     if (script := scenario.get("node")) is None:
         url = real_url()
     elif script == "down":
@@ -83,8 +82,10 @@ def test_shared(
 
 
 def fields_of(step: Any, prefix: str) -> dict[str, str]:
+    """Each scenario has its own address, because preflights count under it."""
     key, origin = step.get("key", "a"), step.get("origin")
     fields = {
+        "peer": f"2001:{prefix[:4]}:{prefix[4:8]}:{prefix[9:13]}::1",
         "x-key": key and prefix + key,
         "origin": "http://localhost" if origin == "same" else origin,
         "access-control-request-method": step.get("preflight") and "POST",

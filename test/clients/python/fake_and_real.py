@@ -10,7 +10,7 @@ from weir import Client, RequestError, Step
 from weir.testing import FakeNode
 
 TOKENS = {"three": 3, "ten": 10, "none": 0, "own": 5}
-FIELDS = ("allowed", "reason", "limit", "remaining", "used", "failure")
+FIELDS = ("allowed", "reason", "limit", "remaining", "used")
 chance = random.Random(1)
 
 
@@ -21,6 +21,8 @@ def usage_of(limits):
 def view_of(answer):
     if answer is None:
         return None
+    if answer.failure is not None:
+        return {"reason": answer.failure.code}
     if hasattr(answer, "keys"):
         return [(one.key, usage_of(one.usage)) for one in answer.keys]
     # The times depend on the clock.

@@ -13,6 +13,12 @@ Reader = Callable[[dict[str, Any], dict[str, str]], T]
 
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
 NOT_FROM_NODE = "is not from a Weir node"
+RULE_CODES = ("rule_not_loaded", "unknown_rule", "limits_not_accepted")
+"""The rules of the node do not fit the check. That is a failure, but the node answers others."""
+_TOKEN_DETAIL = (
+    "The node refuses the access token of this client, or it has none: "
+    'set the variable WEIR_TOKEN, or the option "token".'
+)
 _MIDDLEWARE_CODES = ("key_missing", "quota_exceeded")  # A node never sends them to a client.
 _ACCESS_STATUSES = range(401, 406)
 _ACCESS_CODES = ("unauthorized", "read_only_token", "not_found")  # All that a node has for them.
@@ -76,7 +82,7 @@ class UsageAnswer:
 
 
 class RequestError(Exception):
-    """An error of the caller, such as an unknown rule. It is raised whatever `on_failure` says."""
+    """An error of the caller, such as a wrong token. It is raised whatever `on_failure` says."""
 
     def __init__(self, code: str, detail: str, status: int) -> None:
         super().__init__(code, detail, status)
@@ -104,13 +110,17 @@ def read_outcome(
     text = f"{url} answers with status {status}." + (f" {detail}" if has_detail else "")
     if not is_problem:
         text += f" The response {NOT_FROM_NODE}: check which server uses this address."
+    if is_problem and code in RULE_CODES:
+        return Failure(body["code"], body["detail"])
     if status == 503:
         # A node has counted nothing. A proxy may have lost the response of a node.
-        return Failure(code if code == "rule_not_loaded" else "unavailable", text, not is_problem)
+        return Failure("unavailable", text, not is_problem)
     if is_transient(status):
         return Failure("server_error", text, status >= 500)
     if is_problem:
-        return RequestError(body["code"], body["detail"], status)
+        return RequestError(
+            body["code"], _TOKEN_DETAIL if status == 401 else body["detail"], status
+        )
     return Failure("bad_answer", text, status < 400)
 
 

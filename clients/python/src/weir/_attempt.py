@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from ._answer import Failure, OwnTrouble, Reader, RequestError, read_outcome
+from ._answer import RULE_CODES, Failure, OwnTrouble, Reader, RequestError, read_outcome
 from ._connection import Connection
 from ._http import NotHttpError, Reply, Response
 from ._node import Node
@@ -260,7 +260,7 @@ class Attempt(Generic[T]):
             self.node.pool.check_places.record_answer(monotonic() - self._asked_at)
         outcome = read_outcome(response, self.node.pool.url, self._request.path, self._request.read)
         # A node that lacks one rule still answers other checks.
-        if isinstance(outcome, Failure) and outcome.code != "rule_not_loaded":
+        if isinstance(outcome, Failure) and outcome.code not in RULE_CODES:
             if response.status == 503:
                 self.node.pause(response.headers.get("retry-after", ""))
             self._blame_node()

@@ -6,6 +6,7 @@ import os
 import re
 import ssl
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import KW_ONLY, dataclass
 from datetime import date
 from functools import partial
@@ -16,12 +17,12 @@ from urllib.parse import urlsplit
 from ._answer import Answer, Failure, UsageAnswer, read_answer
 from ._attempt import Request
 from ._failover import post
-from ._failure_counter import FailureCounter
-from ._keys import fit_key
+from ._keys import fit_key, key_text
 from ._node import Node
-from ._outage_log import OutageLog
+from ._outage_log import EFFECTS, OutageLog
 from ._pool import Pool
 from ._process import files_max
+from ._reported_count import ReportedCount
 from ._turns import Turns
 from ._usage import Descriptors, Limits, UsageKey, read_keys
 from ._waiting import Call
@@ -30,7 +31,6 @@ COST_MAX = 2**32 - 1
 _DEADLINE_MS_MAX = 60_000
 _CONNECTIONS_MIN = 4
 _CONNECTIONS_MAX = 128
-_EFFECTS = {"open": "open, so nothing is limited", "closed": "closed, so all checks are refused"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class Step:
     """One of several rules with one verdict. It has its own key and cost."""
 
     rule: str
-    key: str
+    key: object
     _: KW_ONLY
     cost: int | None = None
     descriptors: Descriptors | None = None
@@ -58,7 +58,7 @@ class Calls:
         """`url` is `http://host:port`, `https://host:port` or `unix:/path`. Several nodes of one
         cluster are a list, or separated by commas. Default: the variable `WEIR_URL`. If no node
         answers within `deadline_ms`, `on_failure` decides: `open` allows the check, and `closed`
-        refuses it.
+        refuses it. `token` is the access token. Default: the variable `WEIR_TOKEN`.
         """
         given = os.environ.get("WEIR_URL", "").strip() if url is None else url
         if url is None and not given:
@@ -70,9 +70,11 @@ class Calls:
             raise ValueError(f"on_failure must be 'open' or 'closed', not {on_failure!r}.")
         if not 1 <= deadline_ms <= _DEADLINE_MS_MAX:
             raise ValueError(f"deadline_ms must be 1 to {_DEADLINE_MS_MAX}, not {deadline_ms}.")
-        token = token and token.strip()  # The text of a token file ends with a line break.
+        source = "WEIR_TOKEN" if token is None else "token"
+        # The text of a token file ends with a line break.
+        token = (os.environ.get(source, "").strip() or None) if token is None else token.strip()
         if token is not None and not re.fullmatch(r"[!-~]+", token):
-            raise ValueError("token must be visible ASCII: remove spaces and line breaks.")
+            raise ValueError(f"{source} must be visible ASCII: remove spaces and line breaks.")
         size = max(_CONNECTIONS_MIN, min(_CONNECTIONS_MAX, files_max() // 8 // len(urls)))
         try:
             pools = [Pool(one.strip(), token, tls, size) for one in urls]
@@ -81,13 +83,14 @@ class Calls:
                 raise
             advice = "write http://host:port, https://host:port or unix:/path"
             raise ValueError(f"WEIR_URL is not valid: {advice}.") from None
-        self._failures = FailureCounter()
-        self._nodes = [Node(pool, self._failures.report_to) for pool in pools]
+        counts = ReportedCount("count"), ReportedCount("untrustedProxy")
+        self._failures, self._untrusted_requests = counts
+        self._nodes = [Node(pool, [one.report_to for one in counts]) for pool in pools]
         self._is_open = on_failure == "open"
         self._deadline = deadline_ms / 1000
         self._calls = itertools.count()
         self._turns = Turns(self._nodes)
-        self._log = OutageLog(_EFFECTS[on_failure])
+        self._log, self._effect = OutageLog(), EFFECTS[on_failure]
 
     @property
     def failure_count(self) -> int:
@@ -105,7 +108,7 @@ class Calls:
     def _check(
         self,
         rule: str,
-        key: str,
+        key: object,
         *,
         cost: int | None = None,
         descriptors: Descriptors | None = None,
@@ -123,7 +126,7 @@ class Calls:
     def _wait(
         self,
         rule: str,
-        key: str,
+        key: object,
         *,
         max_wait_ms: int,
         cost: int | None = None,
@@ -138,7 +141,7 @@ class Calls:
     def _reserve(
         self,
         rule: str,
-        key: str,
+        key: object,
         *,
         cost: int | None = None,
         descriptors: Descriptors | None = None,
@@ -161,20 +164,24 @@ class Calls:
     def _refund(
         self,
         rule: str,
-        key: str,
+        key: object,
         *,
         cost: int | None = None,
         descriptors: Descriptors | None = None,
         limits: Limits | None = None,
+        age_ms: int | None = None,
     ) -> Call[Answer]:
-        """Returns tokens, or the permits of a `concurrency` limit."""
-        body = _body(rule, key, cost, descriptors, limits)
+        """Returns tokens, or the permits of a `concurrency` limit.
+
+        `age_ms` names the permit: it is the time since the answer of its check.
+        """
+        body = _body(rule, key, cost, descriptors, limits, ageMs=age_ms)
         return self._adjust("/v1/refund", body, is_repeatable=False)
 
     def _penalty(
         self,
         rule: str,
-        key: str,
+        key: object,
         *,
         cost: int | None = None,
         descriptors: Descriptors | None = None,
@@ -187,7 +194,7 @@ class Calls:
     def _usage(
         self,
         rule: str,
-        keys: Iterable[str | UsageKey],
+        keys: Iterable[object],
         *,
         descriptors: Descriptors | None = None,
         limits: Limits | None = None,
@@ -197,15 +204,15 @@ class Calls:
 
         The usage of a blocked key is empty, unless you set `include_blocked`.
         """
-        if isinstance(keys, str):
-            raise TypeError("keys must be a list of keys, not a str: write [key].")
+        if isinstance(keys, str | bytes):
+            raise TypeError("keys must be a list of keys, not one key: write [key].")
         asked = [one if isinstance(one, UsageKey) else UsageKey(one) for one in keys]
         own = [{"key": fit_key(one.key), **_subject(one.descriptors, one.limits)} for one in asked]
         blocked = {"includeBlocked": True} if include_blocked else {}
         request = Request(
             "/v1/usage",
             {"rule": rule, "keys": own, **_subject(descriptors, limits), **blocked},
-            lambda body, _: read_keys(body["keys"], [one.key for one in asked]),
+            lambda body, _: read_keys(body["keys"], [key_text(one.key) for one in asked]),
             self._deadline,
             is_repeatable=True,
         )
@@ -246,6 +253,14 @@ class Calls:
         body = {"reservation": reservation, "costs": dict(costs)}
         return (yield from self._adjust("/v1/settle", body, is_repeatable=True))
 
+    def _failing(self, on_failure: Literal["open", "closed"] | None) -> "Calls":
+        """The same connections and counts, for a limit with an `on_failure` of its own."""
+        if on_failure is None or (on_failure == "open") == self._is_open:
+            return self
+        twin = copy(self)
+        twin._is_open, twin._effect = on_failure == "open", EFFECTS[on_failure]
+        return twin
+
     def _has_host(self, host: str | None) -> bool:
         """Whether its requests have this value of `Host`."""
         return any(host == (urlsplit(node.pool.url).netloc or "localhost") for node in self._nodes)
@@ -264,7 +279,9 @@ class Calls:
             outcome = yield from self._turns.wait(partial(self._ask, path, body), keys, wait_ms)
         if isinstance(outcome, Failure):
             self._failures.add()
-            self._log.note_failure(outcome)
+            self._log.note_failure(
+                outcome, self._effect, str((body.get("all") or [body])[0]["rule"])
+            )
             return self._fallback(outcome)
         self._log.note_decision()
         return outcome
@@ -292,7 +309,7 @@ class Calls:
 
 def _body(
     rule: str,
-    key: str,
+    key: object,
     cost: int | None,
     descriptors: Descriptors | None,
     limits: Limits | None,
@@ -325,15 +342,10 @@ def _subject(descriptors: Descriptors | None, limits: Limits | None) -> dict[str
     return _fields(descriptors=descriptors, limits=limits)
 
 
-def _text(name: str, value: object) -> Any:
-    """Other values of JSON stay as they are, so that the node reports them."""
-    if isinstance(value, str | bool | list | tuple | dict):
-        return value
+def _text(name: str, value: object) -> str:
     if isinstance(value, date):
         return value.isoformat()
-    if isinstance(value, int | float):
-        return str(value)
-    raise TypeError(f"The descriptor {name!r} is a {type(value).__name__}: send it as str(value).")
+    return value if isinstance(value, str) else key_text(value, f"The descriptor {name!r}")
 
 
 def _fields(usage: bool = False, **fields: object) -> dict[str, Any]:

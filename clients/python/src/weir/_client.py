@@ -38,7 +38,9 @@ class Client(Calls):
     check streams. Calls that wait for their turn use at most a quarter of the limit of open files,
     and at most 2,000. Further ones queue in the process.
 
-    A descriptor whose value is None is left out. A number, `date` or `datetime` is sent as text.
+    A key or a descriptor is text, or an id that is sent as its text: a number, bytes, or an object
+    with its own `__str__`, such as a UUID. Other values raise `TypeError`. A descriptor can also be
+    a `date` or `datetime`, and is left out if it is None.
     """
 
     check = _blocking(Calls._check)

@@ -1,7 +1,8 @@
 """What `weir.django` and `weir.rest_framework` share: the clients, and the options of a limit."""
 
+import math
+import os
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass
 from functools import cache, partial
 from inspect import isawaitable
 from typing import Any, Literal, NamedTuple, TypeVar
@@ -19,11 +20,11 @@ from ._cors import CorsRequest
 from ._django_end import Ending
 from ._guard import Check, Denial, Guard, OnFailure
 from ._headers import with_limit_headers
-from ._tokens import AsyncTokens, Tokens
+from ._tokens import Outcome, Taken, Tokens
 
 T = TypeVar("T")
 OfRequest = Callable[[Any], T | Awaitable[T]]
-Count = Literal["all", "failed"] | Callable[[Any, Any], bool | Awaitable[bool]]
+Count = Literal["all", "failed"] | Callable[[Any, Any], int | Awaitable[int]]
 
 _ANSWER = "weir.answer"
 _FAILED_STATUS_MIN = 400
@@ -37,12 +38,22 @@ class _Clients(NamedTuple):
 
 @cache
 def clients() -> _Clients:
-    options = getattr(settings, "WEIR", {})
+    return _clients_with({})
+
+
+def _clients_with(defaults: dict[str, Any]) -> _Clients:
     try:
+        options = {**defaults, **getattr(settings, "WEIR", {})}
         return _Clients(Client(**options), AsyncClient(**options))
     except (TypeError, ValueError) as error:
         text = f"The setting WEIR needs the arguments of weir.Client, as in {_EXAMPLE}: {error}"
         raise ImproperlyConfigured(text) from error
+
+
+def _check_setting() -> None:
+    """Commands such as `migrate` import the views, too. They need no address of a node."""
+    if settings.configured:
+        _clients_with({} if os.environ.get("WEIR_URL") else {"url": "unix:/unused"})
 
 
 def _forget_clients(setting: str, **_: object) -> None:
@@ -67,14 +78,6 @@ def answer_of(request: HttpRequest) -> Answer | None:
     return answer
 
 
-@dataclass
-class Admission:
-    check: Check
-    answer: Answer
-    is_undone: bool = False
-    """Whether another throttle has refused the request."""
-
-
 class Limit:
     """One rule with its options. `address_of` gives the address that becomes a network key."""
 
@@ -94,10 +97,6 @@ class Limit:
         origins: Iterable[str],
         on_failure: OnFailure | None,
     ) -> None:
-        if not isinstance(rule, str):
-            raise TypeError(
-                f'The first argument is the name of a rule, such as "api", not {rule!r}.'
-            )
         if not callable(count) and count not in ("all", "failed"):
             raise ValueError(f"count must be 'all', 'failed' or a function, not {count!r}.")
         self._guard = Guard(
@@ -105,7 +104,7 @@ class Limit:
             lambda: clients().blocking,
             address_of,
             address_remedy,
-            key=address_of if key is None else partial(_key_of, key),
+            key=address_of if key is None else _blocking(key),
             cost=_blocking(cost),
             limits=_blocking(limits),
             descriptors=_blocking(descriptors),
@@ -114,40 +113,34 @@ class Limit:
             origins=origins,
             on_failure=on_failure,
         )
+        _check_setting()
         self._count = count
         self._calls_app = any(map(callable, (key, cost, limits, descriptors, skip)))
-        self._tokens = Tokens(lambda: clients().blocking, self._guard)
-        self._async_tokens = AsyncTokens(lambda: clients().awaiting, self._guard)
+        self._tokens = Tokens(self._guard)
 
-    def decide(self, request: Any, may_be_undone: bool = False) -> Admission | Denial | None:
-        """None if the request is not limited."""
-        check = self._check_of(request)
-        if not isinstance(check, Check):
-            return check
-        answer = self._tokens.take(check, self._reserves(check, may_be_undone))
-        return self._judge(request, check, answer)
+    def decide(self, request: Any, may_be_undone: bool = False) -> Outcome:
+        # A refund undoes a check, but beside a permit it returns no tokens.
+        reserves = self._count != "all" or (may_be_undone and self._guard.has_permits)
+        return self._judge(request, self._tokens.take(self._check_of(request), reserves))
 
-    async def decide_async(self, request: Any) -> Admission | Denial | None:
+    async def decide_async(self, request: Any) -> Outcome:
         # Functions of the application may use the database, for example through `request.user`.
         if self._calls_app:
             check = await sync_to_async(self._check_of)(request)
         else:
             check = self._check_of(request)
-        if not isinstance(check, Check):
-            return check
-        answer = await self._async_tokens.take(check, self._reserves(check))
-        return self._judge(request, check, answer)
+        return self._judge(request, await self._tokens.take_async(check, self._count != "all"))
 
-    def ending_of(self, request: Any, admission: Admission) -> Ending | None:
+    def ending_of(self, request: Any, taken: Taken) -> Ending | None:
         """None if the request holds nothing that can return."""
-        answer = admission.answer
-        if not (answer.permit or answer.reservation or admission.is_undone):
+        answer = taken.answer
+        if not (answer.permit or answer.reservation or taken.is_undone):
             return None
-        end = partial(self._end, request, admission)
+        end = partial(self._end, request, taken)
         return Ending(request, end, has_permit=answer.permit, calls_app=callable(self._count))
 
     def add_headers(
-        self, request: Any, response: HttpResponseBase, verdict: Admission | Denial
+        self, request: Any, response: HttpResponseBase, verdict: Taken | Denial
     ) -> None:
         origin, own = _cors_of(request).origin, list(response.items())
         if isinstance(verdict, Denial):
@@ -170,38 +163,37 @@ class Limit:
     def _check_of(self, request: Any) -> Check | Denial | None:
         return self._guard.check_now(request, request.headers.get, _cors_of(request).is_preflight)
 
-    def _reserves(self, check: Check, may_be_undone: bool = False) -> bool:
-        # A refund undoes a check, but beside a permit it returns no tokens.
-        needs_it = self._count != "all" or (may_be_undone and self._guard.has_permits)
-        return needs_it and not check.is_preflight
+    def _judge(self, request: Any, outcome: Outcome) -> Outcome:
+        if not isinstance(outcome, Taken):
+            return outcome
+        request.META[_ANSWER] = outcome.answer
+        return self._guard.judge(outcome.answer) or outcome
 
-    def _judge(self, request: Any, check: Check, answer: Answer | Denial) -> Admission | Denial:
-        if isinstance(answer, Denial):
-            return answer
-        request.META[_ANSWER] = answer
-        return self._guard.judge(check, answer) or Admission(check, answer)
-
-    def _end(self, request: Any, admission: Admission, response: HttpResponseBase | None) -> None:
-        counts = not admission.is_undone
+    def _end(
+        self, request: Any, taken: Taken, response: HttpResponseBase | None, is_stopped: bool
+    ) -> None:
+        used = 0 if taken.is_undone else None
         try:
-            if counts and response is not None and admission.answer.reservation is not None:
-                counts = self._counts(request, response)
+            if used is None and response is not None and taken.answer.reservation is not None:
+                used = self._used(request, response)
+            if is_stopped and used is not None and used <= (taken.arguments["cost"] or math.inf):
+                used = None  # Otherwise a client could stop each answer, and pay for none.
         finally:
-            self._tokens.release(admission.check, admission.answer, counts)
+            self._tokens.release(taken, used)
 
-    def _counts(self, request: Any, response: HttpResponseBase) -> bool:
+    def _used(self, request: Any, response: HttpResponseBase) -> int | None:
+        """None if the request keeps its cost."""
         if callable(self._count):
-            return bool(_value(self._count, request, response))
-        return self._count == "all" or bool(response.status_code >= _FAILED_STATUS_MIN)
+            counted = _value(self._count, request, response)
+        else:
+            counted = self._count == "all" or response.status_code >= _FAILED_STATUS_MIN
+        if type(counted) is int:
+            return counted
+        return None if counted else 0
 
 
 def _cors_of(request: Any) -> CorsRequest:
     return CorsRequest.of(request.method, request.headers.get)
-
-
-def _key_of(option: object, request: object) -> str | None:
-    key = _value(option, request)
-    return None if key is None else str(key)
 
 
 def _blocking(option: object) -> object:

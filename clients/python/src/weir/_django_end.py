@@ -17,24 +17,31 @@ _thread = threading.local()
 
 
 class Ending:
-    """Calls `end` once, with the response. Without one, the view has failed or was cancelled."""
+    """Calls `end` once, with the response. Without one, the view has failed or was cancelled.
+
+    The second argument says whether a stream has stopped before its end. It follows a stream only
+    for a permit, or if `end` calls the application.
+    """
 
     def __init__(
-        self, request: Any, end: Callable[[Any], None], *, has_permit: bool, calls_app: bool
+        self, request: Any, end: Callable[[Any, bool], None], *, has_permit: bool, calls_app: bool
     ) -> None:
         self._request = request = getattr(request, "_request", request)
         self._pending = [end]
         self._has_permit, self._calls_app = has_permit, calls_app
         self._is_asgi = hasattr(request, "scope")
         self._response: Any = None
+        self._is_stopped = False
         self._task: asyncio.Task[Any] | None = None
         self._unended: set[Ending] = set()
 
     def after_view(self, response: Any) -> None:
         self._response = response
-        if self._has_permit and getattr(response, "streaming", False):
+        if (self._has_permit or self._calls_app) and getattr(response, "streaming", False):
             response._resource_closers.append(self._end)
-            if self._is_asgi:  # There, Django does not close a stream that raises an error.
+            self._is_stopped = self._calls_app
+            # Under ASGI, Django does not close a stream that raises an error.
+            if self._is_asgi or self._calls_app:
                 follow = self._follow_async if response.is_async else self._follow
                 response.streaming_content = follow(response.streaming_content)
         elif response is None or self._request.resolver_match is None:
@@ -90,7 +97,7 @@ class Ending:
         except IndexError:
             return
         self._unended.discard(self)
-        end(self._response)
+        end(self._response, self._is_stopped)
 
     def _follow(self, parts: Iterator[bytes]) -> Iterator[bytes]:
         try:
@@ -98,7 +105,9 @@ class Ending:
         except Exception:
             self._end()
             raise
-        self._end_after(_task_of_thread())  # Django reads all parts before it sends them.
+        self._is_stopped = False
+        if self._is_asgi:
+            self._end_after(_task_of_thread())  # Django reads all parts before it sends them.
 
     async def _follow_async(self, parts: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         self._task = asyncio.current_task()
@@ -108,6 +117,7 @@ class Ending:
         except Exception:
             await sync_to_async(self._end)()
             raise
+        self._is_stopped = False
         await sync_to_async(self._end)()  # Otherwise the client's next request can overtake it.
 
 

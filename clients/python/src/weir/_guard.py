@@ -5,27 +5,44 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import KW_ONLY, dataclass, replace
+from dataclasses import KW_ONLY, dataclass
 from http import HTTPStatus
 from inspect import isawaitable
 from typing import Any, Literal, NamedTuple
 
-from ._answer import Answer, Failure, RequestError
+from ._answer import Answer, RequestError
 from ._calls import COST_MAX, Calls
-from ._cors import Origins, Preflights
+from ._cors import Origins
 from ._denial_text import denial_text
 from ._given_limits import note_limits
 from ._headers import Headers, exposed, with_limit_headers
-from ._keys import address_key
+from ._keys import address_key, key_text
+from ._proxies import is_private, is_proxy
 from ._warnings import Warnings
 
 OnFailure = Literal["open", "closed"]
 HeaderOf = Callable[[str], str | None]
 
-_FAILURE_RETRY_MS = 1000
 _PROBLEM_TYPES = {
     "quota_exceeded": ("quota-exceeded", "Quota Exceeded"),
     "overloaded": ("temporary-reduced-capacity", "Temporary Reduced Capacity"),
+}
+_OPTIONS: Mapping[str, tuple[str, Callable[[Any], object]]] = {
+    "key": ("a function of the request", lambda one: callable(one)),
+    "skip": ("a function of the request", lambda one: one is None or callable(one)),
+    "cost": (
+        "a whole number from 0, or a function",
+        lambda one: one is None or callable(one) or (type(one) is int and one >= 0),
+    ),
+    "limits": (
+        'a list such as [{"rate": "100/m"}], "unlimited" or a function',
+        lambda one: one in (None, "unlimited") or callable(one) or _is_list_of_mappings(one),
+    ),
+    "descriptors": (
+        "a dict or a function",
+        lambda one: one is None or callable(one) or isinstance(one, Mapping),
+    ),
+    "usage": ("True or False", lambda one: isinstance(one, bool)),
 }
 
 
@@ -40,20 +57,14 @@ class Denial:
 
 class Check(NamedTuple):
     arguments: dict[str, Any]
-    """Those of `check`, and of the `refund` that returns its permit."""
-    address: str | None
-    is_preflight: bool
-    is_anonymous: bool = False
-    """Whether a preflight lacks its key, or what selects the limits of its key."""
-
-    def after_rejection(self) -> "Check | None":
-        """A preflight may lack what valid limits and descriptors need, but blocks still apply."""
-        plain = {name: self.arguments[name] for name in ("rule", "key", "cost")} | {"limits": None}
-        return (
-            self._replace(arguments=plain)
-            if self.is_preflight and plain != self.arguments
-            else None
-        )
+    """Those of `check`, and of the `refund` that returns its permit. Empty if it is skipped."""
+    network: str | None
+    """The key of the client's address."""
+    has_origin: bool
+    is_preflight: bool = False
+    has_key: bool = True
+    has_known_limit: bool = True
+    """False for a preflight that lacks what selects the limits of its request."""
 
 
 @dataclass(eq=False)
@@ -61,7 +72,7 @@ class Guard:
     """One limit. Its options are values, or functions of the request of the framework."""
 
     rule: str
-    client: Callable[[], object]
+    client: Callable[[], Calls]
     address_of: Callable[[Any], str | None]
     address_remedy: str
     _: KW_ONLY
@@ -75,11 +86,20 @@ class Guard:
     on_failure: OnFailure | None
 
     def __post_init__(self) -> None:
+        check_rule_name(self.rule)
         if self.on_failure not in (None, "open", "closed"):
             raise ValueError(f"on_failure must be 'open' or 'closed', not {self.on_failure!r}.")
+        for name, (expected, accepts) in _OPTIONS.items():
+            if not accepts(value := getattr(self, name)):
+                raise TypeError(
+                    f'{name} of the limit "{self.rule}" must be {expected}, not {value!r}.'
+                )
         self.has_permits = False
         """Whether a request has taken a permit."""
-        self._origins, self._preflights = Origins(self.origins), Preflights()
+        # If the key needs credentials, so does the plan, and a preflight has none.
+        has_plans = self.descriptors is not None or callable(self.limits)
+        self._knows_limit = self.key is self.address_of or not has_plans
+        self._origins = Origins(self.origins)
         self._warnings = Warnings()
         self._warn = self._warnings.every_minute
 
@@ -90,29 +110,37 @@ class Guard:
         if header("weir-timeout-ms") is not None and (own := self._own_request(header("host"))):
             return own
         address, key = self.address_of(request), None
+        network, has_origin = address and (address_key(address) or address), bool(header("origin"))
+        is_by_address = self.key is self.address_of
         try:
             if self.skip and await _value(self.skip, request):
-                if not is_preflight:
-                    self._preflights.earn(address)
-                return None
-            key = (
-                (address or "") if self.key is self.address_of else await _value(self.key, request)
-            )
+                return Check({}, network, True) if has_origin and not is_preflight else None
+            if is_by_address:
+                key = address or ""
+            elif (value := await _value(self.key, request)) is not None:
+                key = key_text(value)
             if key is not None and not (is_preflight and key == ""):
                 cost = 0 if is_preflight else self.cost and await _value(self.cost, request)
                 limits = self.limits and await _value(self.limits, request)
                 descriptors = self.descriptors and await _value(self.descriptors, request)
-                arguments = self._arguments(key, address, cost, limits, descriptors)
-                return Check(arguments, address, is_preflight)
+                if key == (address or "") or (is_preflight and address):
+                    self._report_proxy(address, header)
+                key = network if network and key == address else key
+                arguments = self._arguments(key, cost, limits, descriptors)
+                return Check(arguments, network, has_origin, is_preflight, True, self._knows_limit)
         except Exception:
             # Functions may rely on credentials or a body, which no preflight has.
             if not is_preflight:
                 raise
         if not is_preflight:
             return self._missing_key()
-        plain = (None if callable(one) else one for one in (self.limits, self.descriptors))
-        arguments = self._arguments(key or address or "", address or "", 0, *plain)
-        return Check(arguments, address, is_preflight=True, is_anonymous=True)
+        if address:
+            self._report_proxy(address, header)
+        has_key, options = is_by_address or bool(key), (self.limits, self.descriptors)
+        key = key if key and key != address else network or ""
+        arguments = self._arguments(key, 0, *(None if callable(one) else one for one in options))
+        is_known = self._knows_limit and bool(key) and not any(map(callable, options))
+        return Check(arguments, network, True, True, has_key, is_known)
 
     def check_now(
         self, request: Any, header: HeaderOf, is_preflight: bool
@@ -124,29 +152,6 @@ class Guard:
             check: Check | Denial | None = stop.value
             return check
         raise TypeError(f'An option of the limit "{self.rule}" is async: pass a plain function.')
-
-    def answer_of(self, check: Check, outcome: Answer | RequestError) -> Answer | Denial:
-        """The answer for handlers. It follows `on_failure` of this limit."""
-        if isinstance(outcome, RequestError):
-            if not check.is_preflight:
-                return self._rejected(outcome, check.arguments["cost"])
-            if not check.is_anonymous:
-                self._report(outcome)
-            return Answer(True, "fallback_open", failure=Failure(outcome.code, outcome.detail))
-        self.has_permits = self.has_permits or outcome.permit
-        failure, is_open = outcome.failure, self.on_failure == "open"
-        if check.is_preflight and failure is None and not _is_block(outcome):
-            # Nothing else refuses a preflight. It has no credentials, so its plan says nothing.
-            headers = dict(outcome.headers)
-            headers.pop("retry-after", None)
-            return replace(outcome, allowed=True, retry_after_ms=0, headers=headers)
-        if failure is None or self.on_failure is None or outcome.allowed == is_open:
-            return outcome
-        text = f'Unlike its client, the limit "{self.rule}" fails {self.on_failure}'
-        self._warn("failure", f"{text}: {failure.detail}")
-        if is_open:
-            return Answer(True, "fallback_open", failure=failure)
-        return Answer(False, "overloaded", _FAILURE_RETRY_MS, failure=failure)
 
     def response_headers(
         self, origin: str | None, own: Headers, added: Mapping[str, str]
@@ -173,18 +178,31 @@ class Guard:
             )
         return exposed(headers + (fields or []))
 
-    def _arguments(
-        self, key: str, address: str | None, cost: object, limits: object, descriptors: object
-    ) -> dict[str, Any]:
-        if not key and address is None:
+    def _report_proxy(self, address: str | None, header: HeaderOf) -> None:
+        """For a request that counts under its address: all clients of a proxy may have it."""
+        remedy = self.address_remedy
+        if address is None:
+            self.client()._untrusted_requests.add()
             self._warn(
                 "address",
                 "The server reports no client address, as on a Unix socket, so all clients share "
                 f'one limit of the rule "{self.rule}". Let your proxy send X-Forwarded-For, and '
-                f"{self.address_remedy}.",
+                f"{remedy}.",
             )
-        if key == address:
-            key = address_key(key) or key
+        elif (network := address_key(address)) and is_proxy(network, header):
+            # Anybody can send such a header, so a public address must not raise an alert.
+            if is_near := is_private(network):
+                self.client()._untrusted_requests.add()
+            self._warnings.once(
+                f"proxy {is_near}",
+                f"A request from {address} has the header of a proxy, but the app gets no other "
+                "address from it. If it is your proxy, all its clients share one limit: let it "
+                f"send X-Forwarded-For, and {remedy}.",
+            )
+
+    def _arguments(
+        self, key: str, cost: object, limits: object, descriptors: object
+    ) -> dict[str, Any]:
         if type(cost) is int:
             cost = min(cost, COST_MAX)  # A larger one is also above the limit, and not malformed.
         if limits is not None and cost != 0:
@@ -196,8 +214,7 @@ class Guard:
 
     def _own_request(self, host: str | None) -> Denial | None:
         """Refuses what a client has sent to the address of this client: a check would come back."""
-        client = self.client()
-        if isinstance(client, Calls) and not client._has_host(host):
+        if not self.client()._has_host(host):
             return None
         # With one worker, the client only sees that its deadline has passed.
         advice = "give its client the address of a node"
@@ -213,15 +230,12 @@ class Guard:
         )
         return _denial(HTTPStatus.BAD_REQUEST, "key_missing", detail, {}, {})
 
-    def _report(self, error: RequestError) -> None:
-        # Django prints an exception only if it is set up to do so.
-        self._warn(f"error {error.code}", f'The rule "{self.rule}" cannot be checked: {error}')
-
-    def _rejected(self, error: RequestError, cost: object) -> Denial:
+    def rejected(self, error: RequestError, cost: object) -> Denial:
         """A cost above the limit of the key is a refusal. Other errors are logged and raised."""
         is_valid = cost is None or (type(cost) is int and cost >= 0)
         if error.code != "invalid_cost" or not is_valid:
-            self._report(error)
+            # Django prints an exception only if it is set up to do so.
+            self._warn(f"error {error.code}", f'The rule "{self.rule}" cannot be checked: {error}')
             raise error
         detail = (
             f'The request costs more than the limit "{self.rule}" allows at once: '
@@ -230,14 +244,11 @@ class Guard:
         more = {"violated-policies": [self.rule]}
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, {}, more)
 
-    def judge(self, check: Check, answer: Answer) -> Denial | None:
+    def judge(self, answer: Answer) -> Denial | None:
         if answer.delay_ms:
             advice = "wait for delay_ms of the answer in the handler"
             self._warn("delay", f'The rule "{self.rule}" delays requests: {advice}.')
-        if check.is_preflight and answer.allowed:
-            return self._count_preflight(check)
         if answer.allowed:
-            self._preflights.earn(check.address)
             return None
         seconds = max(1, math.ceil(answer.retry_after_ms / 1000))
         headers = {**answer.headers, "retry-after": str(seconds)}
@@ -252,24 +263,19 @@ class Guard:
         more["violated-policies"] = [policy]
         return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
 
-    def _count_preflight(self, check: Check) -> Denial | None:
-        if not (seconds := self._preflights.count(check.arguments["key"], check.address)):
-            return None
-        cause = f'The limit "{self.rule}" gets too many preflights'
-        remedy = "put the CORS handler first, so that it answers them"
-        self._warnings.once("preflights", f"{cause} from a client, and refuses some: {remedy}.")
-        detail, headers = f"{cause}: retry in {seconds} s.", {"retry-after": str(seconds)}
-        more = {"retryAfterMs": seconds * 1000, "violated-policies": [self.rule]}
-        return _denial(HTTPStatus.TOO_MANY_REQUESTS, "quota_exceeded", detail, headers, more)
-
     def note_release(self, outcome: Answer | RequestError | None) -> None:
         cause = outcome.failure if isinstance(outcome, Answer) else outcome
         if cause is not None:
             self._warn("release", f"A request keeps its permit or its tokens: {cause.detail}")
 
 
-def _is_block(answer: Answer) -> bool:
-    return answer.reason == "blocked" and not answer.body.get("blockedByPlan")
+def check_rule_name(rule: object) -> None:
+    if not isinstance(rule, str) or not rule.strip():
+        raise TypeError(f'rule must be the name of a rule, such as "api", not {rule!r}.')
+
+
+def _is_list_of_mappings(value: object) -> bool:
+    return isinstance(value, list | tuple) and all(isinstance(one, Mapping) for one in value)
 
 
 async def _value(option: object, request: object) -> Any:

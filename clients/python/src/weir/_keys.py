@@ -2,7 +2,10 @@
 
 import hashlib
 import ipaddress
+import math
 import re
+from datetime import date
+from decimal import Decimal
 from functools import lru_cache
 
 _KEY_BYTES_MAX = 256
@@ -20,15 +23,39 @@ _FORMS = [
 ]
 
 
-def fit_key(key: str) -> str:
+def key_text(key: object, subject: str = "The key") -> str:
+    """An id counts as its text. Other values would give all callers the same key."""
+    if isinstance(key, str):
+        return key
+    if isinstance(key, bytes | bytearray | memoryview):
+        try:
+            return bytes(key).decode()
+        except UnicodeDecodeError:
+            return _hash_of(bytes(key))
+    if isinstance(key, float | Decimal):
+        if math.isfinite(key):
+            return str(int(key) if key == int(key) else key)
+    elif isinstance(key, int):
+        if not isinstance(key, bool):
+            return str(int(key))
+    elif type(key).__str__ is not object.__str__ and not isinstance(key, date):
+        return str(key)
+    found = key if isinstance(key, float | Decimal | None) else f"a {type(key).__name__}"
+    raise TypeError(f"{subject} is {found}: use text, a number, or an id such as a UUID.")
+
+
+def fit_key(value: object) -> str:
     """Replaces a key that a node would reject, an empty or long one, by its hash."""
-    if not isinstance(key, str):
-        raise TypeError(f"The key must be a str, not {type(key).__name__}.")
+    key = key_text(value)
     if not key.isascii():
         # UTF-8 has no lone surrogates.
         key = key.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     data = key.encode()
-    return key if 0 < len(data) <= _KEY_BYTES_MAX else f"sha256:{hashlib.sha256(data).hexdigest()}"
+    return key if 0 < len(data) <= _KEY_BYTES_MAX else _hash_of(data)
+
+
+def _hash_of(data: bytes) -> str:
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
 def address_key(address: str) -> str | None:

@@ -14,10 +14,10 @@ _PAUSE_SECONDS_MAX = 3600
 class Node:
     """An address with its breaker. A race between threads costs at most an additional attempt."""
 
-    def __init__(self, pool: Pool, on_answer: "Callable[[Node], None]") -> None:
+    def __init__(self, pool: Pool, on_answer: "list[Callable[[Node], None]]") -> None:
         self.pool = pool
-        self.refuses_reports = False
-        """A proxy may refuse the route. This holds until the address fails, as in a restart."""
+        self.refused_reports: set[str] = set()
+        """Fields of reports that it refuses. This holds until it fails, as in a restart."""
         self._on_answer = on_answer
         self.answered_at = -math.inf
         self.abandoned_at = -math.inf
@@ -74,11 +74,12 @@ class Node:
     def record_answer(self) -> None:
         self._failures = 0
         self.answered_at = monotonic()
-        self._on_answer(self)
+        for report in self._on_answer:
+            report(self)
 
     def record_failure(self) -> None:
         self._failures += 1
-        self.refuses_reports = False
+        self.refused_reports.clear()
         self._next_trial = monotonic() + _BREAKER_SECONDS
 
     def open_breaker(self) -> None:

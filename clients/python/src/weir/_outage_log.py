@@ -2,19 +2,37 @@
 
 import logging
 import math
+import re
 from time import monotonic
+from typing import NamedTuple
 
-from ._answer import NOT_FROM_NODE, Failure
+from ._answer import NOT_FROM_NODE, RULE_CODES, Failure
+from ._warnings import Warnings
 
 _PAIR_SECONDS_MIN = 10
+
+
+class Effect(NamedTuple):
+    """What follows from a failure, in the words of the log."""
+
+    mode: str
+    of_outage: str
+    of_rule: str
+    advice: str = ""
+
+
+EFFECTS = {
+    "open": Effect("open", "nothing is limited", "it limits nothing"),
+    "closed": Effect("closed", "all checks are refused", "its checks are refused"),
+}
 
 
 class OutageLog:
     """It has no lock, which a fork could copy. A race between threads costs a line or a count."""
 
-    def __init__(self, effect: str) -> None:
-        """`effect` continues the words "Weir fails"."""
-        self._effect = effect
+    def __init__(self) -> None:
+        self._effect = ""
+        self._warnings = Warnings()
         self._checks = 0
         self._first_at = self._last_at = 0.0
         self._began_at = -math.inf
@@ -22,7 +40,15 @@ class OutageLog:
         self._has_blamed_address = False
         self._cause = Failure("circuit_open", "")
 
-    def note_failure(self, failure: Failure) -> None:
+    def note_failure(self, failure: Failure, effect: Effect, first_rule: str) -> None:
+        if failure.code in RULE_CODES:
+            named = re.search(r'rule "([^"]*)"', failure.detail)
+            rule = named[1] if named else first_rule
+            text = f'Weir fails {effect.mode} for the rule "{rule}", so {effect.of_rule}'
+            cause = f"({failure.code}): {failure.detail}{effect.advice}"
+            self._warnings.every_minute(text, f"{text} {cause}")
+            return
+        self._effect = f"{effect.mode}, so {effect.of_outage}"
         self._last_at = monotonic()
         if self._checks == 0:
             self._first_at = self._last_at

@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from datetime import date, datetime
+from datetime import datetime
 from typing import Any, Literal
 
-Descriptors = Mapping[str, str | float | date | None]
-"""Numbers and dates are sent as text. `None` is left out."""
+Descriptors = Mapping[str, object]
+"""Ids and dates are sent as text. `None` is left out."""
 
 Limits = Sequence[Mapping[str, object]] | Literal["unlimited"]
 """In the syntax of the rules file, such as `[{"rate": "100/m"}]`."""
@@ -56,7 +56,7 @@ class LimitUsage:
 class UsageKey:
     """A key for `usage`. Its own values have precedence over those for all keys."""
 
-    key: str
+    key: object
     _: KW_ONLY
     descriptors: Descriptors | None = None
     limits: Limits | None = None

@@ -1,17 +1,20 @@
 """Middleware for FastAPI, Starlette and other ASGI applications."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
-from typing import Any, TypeVar
+from functools import wraps
+from typing import Any, ParamSpec, TypeVar
 
 from ._client import AsyncClient
 from ._cors import CorsRequest
 from ._guard import Denial, Guard, OnFailure
 from ._headers import Headers
-from ._tokens import AsyncTokens
+from ._tokens import Tokens
 from ._usage import Descriptors, Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
 
+P = ParamSpec("P")
 T = TypeVar("T")
 Scope = MutableMapping[str, Any]
 Message = MutableMapping[str, Any]
@@ -20,7 +23,11 @@ Send = Callable[[Message], Awaitable[None]]
 Application = Callable[[Scope, Receive, Send], Awaitable[None]]
 OfScope = Callable[[Scope], T | Awaitable[T]]
 
-_ADDRESS_REMEDY = "start uvicorn with --forwarded-allow-ips='*', or pass a function as key"
+# With *, uvicorn takes the first address of the header, which the visitor writes. Without it,
+# uvicorn trusts no Unix socket.
+_ADDRESS_REMEDY = (
+    "start uvicorn on a TCP port, with the addresses of your proxies as --forwarded-allow-ips"
+)
 
 
 def client_address(scope: Scope) -> str | None:
@@ -28,16 +35,38 @@ def client_address(scope: Scope) -> str | None:
     return (scope.get("client") or [None])[0] or None
 
 
+def _failing_at_start(init: Callable[P, None]) -> Callable[P, None]:
+    """Starlette creates its middleware for the first event, which is the start of the server.
+
+    To uvicorn, an error at this point means that the application has no such events, and it starts.
+    So within an event loop, the middleware keeps the error, and answers that the start has failed.
+    """
+
+    @wraps(init)
+    def checked(*args: P.args, **kwargs: P.kwargs) -> None:
+        try:
+            init(*args, **kwargs)
+        except (TypeError, ValueError) as error:
+            if asyncio._get_running_loop() is None:
+                raise
+            vars(args[0])["_mistake"] = error
+
+    return checked
+
+
 class RateLimitMiddleware:
     """Limits HTTP requests. The handler finds the answer in `scope["weir.answer"]`."""
 
+    _mistake: Exception | None = None
+
+    @_failing_at_start
     def __init__(
         self,
         app: Application,
         client: AsyncClient,
         rule: str,
         *,
-        key: OfScope[str | None] = client_address,
+        key: OfScope[object] = client_address,
         cost: int | OfScope[int | None] | None = None,
         limits: Limits | OfScope[Limits | None] | None = None,
         skip: OfScope[bool] | None = None,
@@ -63,23 +92,27 @@ class RateLimitMiddleware:
             origins=origins,
             on_failure=on_failure,
         )
-        self._tokens = AsyncTokens(lambda: client, self._guard)
+        self._tokens = Tokens(self._guard)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if self._mistake is not None:
+            if scope["type"] == "lifespan":
+                await receive()
+                message = f"The middleware of Weir is invalid: {self._mistake}"
+                await send({"type": "lifespan.startup.failed", "message": message})
+            raise self._mistake.with_traceback(None)
         if scope["type"] != "http":
             return await self.app(scope, receive, send)
-        header = dict(_decode(scope["headers"])).get
+        header = _joined(_decode(scope["headers"])).get
         origin, is_preflight = CorsRequest.of(scope["method"], header)
         check = await self._guard.check_of(scope, header, is_preflight)
-        if check is None:
+        taken = await self._tokens.take_async(check)
+        if taken is None:
             return await self.app(scope, receive, send)
-        if isinstance(check, Denial):
-            return await self._deny(send, origin, check)
-        answer = await self._tokens.take(check)
-        if isinstance(answer, Denial):
-            return await self._deny(send, origin, answer)
-        scope["weir.answer"] = answer
-        if denial := self._guard.judge(check, answer):
+        if isinstance(taken, Denial):
+            return await self._deny(send, origin, taken)
+        answer = scope["weir.answer"] = taken.answer
+        if denial := self._guard.judge(answer):
             return await self._deny(send, origin, denial)
 
         has_permit = answer.permit
@@ -88,7 +121,7 @@ class RateLimitMiddleware:
             nonlocal has_permit
             if has_permit:
                 has_permit = False
-                await self._tokens.return_permit(check)
+                await self._tokens.release_async(taken)
 
         async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -113,6 +146,14 @@ class RateLimitMiddleware:
 
 def _decode(headers: Iterable[tuple[bytes, bytes]]) -> Headers:
     return [(name.decode("latin-1"), text.decode("latin-1")) for name, text in headers]
+
+
+def _joined(headers: Headers) -> dict[str, str]:
+    """A proxy may add a second line for X-Forwarded-For."""
+    joined: dict[str, str] = {}
+    for name, text in headers:
+        joined[name] = f"{joined[name]},{text}" if name in joined else text
+    return joined
 
 
 def _encode(headers: Headers) -> list[tuple[bytes, bytes]]:

@@ -16,7 +16,10 @@ __all__ = ["answer_of", "async_client", "client", "rate_limit"]
 
 View = TypeVar("View", bound=Callable[..., Any])
 
-_ADDRESS_REMEDY = "pass a function as key that returns weir.address_key of its last address"
+_ADDRESS_REMEDY = (
+    "let REMOTE_ADDR come from it: wrap the WSGI application in Werkzeug's ProxyFix, "
+    "or give uvicorn the addresses of your proxies as --forwarded-allow-ips"
+)
 
 
 def client() -> Client:

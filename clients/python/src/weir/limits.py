@@ -19,17 +19,19 @@ from limits.storage import MemoryStorage, MovingWindowSupport, Storage
 from ._answer import Answer, RequestError
 from ._calls import COST_MAX
 from ._client import Client
-from ._outage_log import OutageLog
+from ._guard import check_rule_name
+from ._keys import address_key
+from ._outage_log import Effect
 from ._warnings import Warnings
 
 __all__ = ["UnavailableError", "WeirStorage"]
 
-_OPTIONS = ("rule", "token", "deadline_ms", "ca_file")
+_OPTIONS = ("rule", "token", "deadline_ms", "ca_file", "on_failure")
 _PERIOD_SECONDS_MAX = 10 * 366 * 86_400  # The longest window of a node.
 
 
 class UnavailableError(ConnectionError):
-    """No node has answered. As with Redis, the options of the limiter decide what follows."""
+    """No node has answered, and `on_failure` is `closed`. The options of the limiter decide."""
 
 
 class _Window(NamedTuple):
@@ -84,10 +86,11 @@ class WeirStorage(Storage, MovingWindowSupport):
 
     `weir://` alone takes the address from the variable `WEIR_URL`.
 
-    The query or the keywords may have `rule`, `token`, `deadline_ms` and `ca_file`.
+    The query or the keywords may have `rule`, `token`, `deadline_ms`, `ca_file` and `on_failure`.
 
-    An error tells the limiter that the storage is down, and it then counts all routes in memory. So
-    a limit that the nodes reject raises none: only it counts in memory, and the log says why.
+    While no node counts a limit, each process counts it in memory, and the log says why. With
+    `on_failure=closed`, a failure raises `UnavailableError` instead. The limiter may then count all
+    routes in memory, so a limit that the nodes reject as invalid never raises an error.
     """
 
     STORAGE_SCHEME = ["weir", "weir+https", "weir+unix"]  # noqa: RUF012
@@ -96,30 +99,35 @@ class WeirStorage(Storage, MovingWindowSupport):
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
         address, _, query = uri.partition("?")
         # A plus is a character of tokens, and no space.
-        options = dict(parse_qsl(query.replace("+", "%2B"))) | options
+        options = dict(parse_qsl(query.replace("+", "%2B"), keep_blank_values=True)) | options
         if unknown := sorted(options.keys() - _OPTIONS):
             raise ConfigurationError(f"Weir has no option {unknown[0]}: use {', '.join(_OPTIONS)}.")
         scheme, _, places = address.partition("://")
         prefix = {"weir+unix": "unix:", "weir+https": "https://"}.get(scheme, "http://")
         urls = [prefix + unquote(place) for place in places.split(",")]
-        ca_file = options.get("ca_file")
+        ca_file, on_failure = options.get("ca_file"), options.get("on_failure", "open")
         self._rule: str = options.get("rule", "limits")
         self._warn = Warnings().every_minute
         self._last_refusal: tuple[str, float] | None = None
         """The key of a moving window that has just refused one hit, and when that hit fits."""
         try:
+            check_rule_name(self._rule)
             # The command line of Flask-Limiter reads an attribute of this name.
             self.storage = Client(
                 None if address == "weir://" else urls,
-                on_failure="closed",
+                on_failure=on_failure,
                 deadline_ms=float(options.get("deadline_ms", 500)),
-                token=options.get("token"),
+                token=options.get("token") or None,
                 tls=ssl.create_default_context(cafile=ca_file) if ca_file else None,
             )
-        except ValueError as error:
+        except (TypeError, ValueError) as error:
             raise ConfigurationError(f"The storage for Weir is invalid: {error}") from error
-        # The limiter may count in memory, let requests pass, or raise the error.
-        self.storage._log = OutageLog("as a storage, so the limiter's options decide")
+        effect = "the limiter's options decide"
+        self._counted_alone: tuple[type[Exception], ...] = (RequestError,)
+        if on_failure == "open":
+            effect, self._counted_alone = "each process counts alone", self.base_exceptions
+        rule = f"{{ name: {self._rule}, limits: unlimited, limits_from_request: true }}"
+        self.storage._effect = Effect("as a storage", effect, effect, f". The nodes need {rule}.")
 
     @property
     def base_exceptions(self) -> tuple[type[Exception], ...]:
@@ -146,29 +154,30 @@ class WeirStorage(Storage, MovingWindowSupport):
             left = window.tokens if answer is None else answer.remaining
             if left and (answer is None or answer.reason in ("over_limit", "partition_share")):
                 self._call(self.storage.penalty, window, left)
-        except RequestError:
-            return self._memory.incr(key, expiry, amount=amount)
+        except self._counted_alone:
+            return self._memory.incr(window.key, expiry, amount=amount)
         return window.amount + 1
 
     def get(self, key: str) -> int:
         window = _fixed_window(key)
         try:
             return window.occupied(self._read(window))
-        except RequestError:
-            return self._memory.get(key)
+        except self._counted_alone:
+            return self._memory.get(window.key)
 
     def get_expiry(self, key: str) -> float:
+        window = _fixed_window(key)
         try:
-            return _time_in(self._call(self.storage.check, _fixed_window(key), 0).reset_ms)
-        except RequestError:
-            return self._memory.get_expiry(key)
+            return _time_in(self._call(self.storage.check, window, 0).reset_ms)
+        except self._counted_alone:
+            return self._memory.get_expiry(window.key)
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         window = _moving_window(key, limit, expiry)
         try:
             answer = self._take(window, amount)
-        except RequestError:
-            return self._memory.acquire_entry(key, limit, expiry, amount=amount)
+        except self._counted_alone:
+            return self._memory.acquire_entry(window.key, limit, expiry, amount=amount)
         self._last_refusal = None
         if answer is not None and not answer.allowed and amount == 1:
             self._last_refusal = window.key, _time_in(answer.retry_after_ms)
@@ -183,8 +192,8 @@ class WeirStorage(Storage, MovingWindowSupport):
                 return time.time(), 0
             is_full = used > 1 and answer.remaining == 0
             free_at = self._first_free_time(window) if is_full else _time_in(answer.reset_ms)
-        except RequestError:
-            return self._memory.get_moving_window(key, limit, expiry)
+        except self._counted_alone:
+            return self._memory.get_moving_window(window.key, limit, expiry)
         return free_at - expiry, used
 
     def acquire_sliding_window_entry(
@@ -208,12 +217,12 @@ class WeirStorage(Storage, MovingWindowSupport):
 
     def clear_sliding_window(self, key: str, expiry: int) -> None:
         for counter in _counters(key, expiry)[:2]:
-            self._clear(counter, _fixed_window(counter))
+            self._clear(_fixed_window(counter))
 
     def clear(self, key: str) -> None:
         # The caller does not say which strategy it has.
-        self._clear(key, _fixed_window(key))
-        self._clear(key, _moving_window(key, *_limit_of(key)))
+        self._clear(_fixed_window(key))
+        self._clear(_moving_window(key, *_limit_of(key)))
 
     def check(self) -> bool:
         try:
@@ -229,11 +238,11 @@ class WeirStorage(Storage, MovingWindowSupport):
     def _memory(self) -> MemoryStorage:
         return MemoryStorage()
 
-    def _clear(self, key: str, window: _Window) -> None:
+    def _clear(self, window: _Window) -> None:
         try:
             self._call(self.storage.refund, window, COST_MAX)
-        except RequestError:
-            self._memory.clear(key)
+        except self._counted_alone:
+            self._memory.clear(window.key)
 
     def _first_free_time(self, window: _Window) -> float:
         """When the oldest hit leaves a full window. A node says that only in a refusal."""
@@ -276,15 +285,8 @@ class WeirStorage(Storage, MovingWindowSupport):
         return answer
 
     def _report(self, error: RequestError, subject: str) -> None:
-        rule = f"{{ name: {self._rule}, limits: unlimited, limits_from_request: true }}"
-        if error.code in ("unknown_rule", "limits_not_accepted"):
-            remedy = f"Give the nodes the rule {rule}."
-        elif error.status in (401, 403):
-            remedy = "Set the option token of the storage to a token of the nodes' dataTokenFile."
-        else:
-            remedy = "Change this limit, or upgrade the nodes if they are older than this package."
         effect = f"Weir rejects {subject}, so each process counts it alone"
-        self._warn(error.code, f"{effect} ({error.code}): {error.detail.rstrip('.')}. {remedy}")
+        self._warn(error.code, f"{effect} ({error.code}): {error.detail}")
 
 
 def _is_share(answer: Answer) -> bool:
@@ -304,12 +306,27 @@ def _limit_of(key: str) -> tuple[int, int]:
         raise ValueError(f"The key {key!r} names no limit: use RateLimitItem.key_for().") from None
 
 
+def _by_visitor(key: str) -> str:
+    """An IPv6 address among the parts of a key counts as its network, as in the middleware."""
+    if key.count(":") < 2:
+        return key
+    parts = key.split("/")
+    for at, part in enumerate(parts):
+        # The last three parts are the limit.
+        is_network = part.endswith("::") and at < len(parts) - 4 and parts[at + 1].isdecimal()
+        if ":" in part and not is_network and (network := address_key(part) or "").endswith("/64"):
+            parts[at] = network
+    return "/".join(parts)
+
+
 def _fixed_window(key: str) -> _Window:
-    return _Window(key, *_limit_of(key), {"algorithm": "fixed-window", "opens": "first-hit"})
+    return _Window(
+        _by_visitor(key), *_limit_of(key), {"algorithm": "fixed-window", "opens": "first-hit"}
+    )
 
 
 def _moving_window(key: str, amount: int, seconds: int) -> _Window:
-    return _Window(f"{key}/moving", amount, seconds, {"algorithm": "sliding-window"})
+    return _Window(f"{_by_visitor(key)}/moving", amount, seconds, {"algorithm": "sliding-window"})
 
 
 def _counters(key: str, seconds: int) -> tuple[str, str, float]:

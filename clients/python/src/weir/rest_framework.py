@@ -8,13 +8,14 @@ from rest_framework.exceptions import APIException, Throttled
 from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
-from ._django import Admission, Count, Limit, OfRequest, client_address
+from ._django import Count, Limit, OfRequest, client_address
 from ._guard import Denial, OnFailure
+from ._tokens import Taken
 from ._usage import Descriptors, Limits
 
 __all__ = ["throttle"]
 
-_ADDRESS_REMEDY = "set NUM_PROXIES in REST_FRAMEWORK, or pass a function as key"
+_ADDRESS_REMEDY = "set NUM_PROXIES in REST_FRAMEWORK to the number of your proxies"
 
 
 def throttle(
@@ -35,7 +36,7 @@ def throttle(
         rule,
         _address_of,
         _ADDRESS_REMEDY,
-        key=key or _user_or_address,
+        key=_user_or_address if key is None else key,
         cost=cost,
         limits=limits,
         descriptors=descriptors,
@@ -67,10 +68,10 @@ def _has_several_throttles(view: Any) -> bool:
     return len(view.throttle_classes) != 1
 
 
-def _follow(view: Any, request: Any, limit: Limit, verdict: Admission | Denial) -> None:
+def _follow(view: Any, request: Any, limit: Limit, verdict: Taken | Denial) -> None:
     """Throttles have no hook for the response, but each request has a view object of its own."""
     finalize, handle = view.finalize_response, view.handle_exception
-    ending = limit.ending_of(request, verdict) if isinstance(verdict, Admission) else None
+    ending = limit.ending_of(request, verdict) if isinstance(verdict, Taken) else None
     if ending:
         ending.with_thread()  # A cancelled async view calls neither function below.
     is_finished = False
@@ -95,7 +96,7 @@ def _follow(view: Any, request: Any, limit: Limit, verdict: Admission | Denial) 
 
     def handle_exception(error: Exception) -> Any:
         nonlocal ending
-        if isinstance(verdict, Admission) and _is_from_throttles(error):
+        if isinstance(verdict, Taken) and _is_from_throttles(error):
             verdict.is_undone = True
             ending = ending or limit.ending_of(request, verdict)
         try:

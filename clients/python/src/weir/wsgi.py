@@ -1,7 +1,7 @@
 """Middleware for Flask and other WSGI applications."""
 
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from ._client import Client
@@ -17,7 +17,9 @@ Environ = dict[str, Any]
 StartResponse = Callable[..., Any]
 Application = Callable[[Environ, StartResponse], Iterable[bytes]]
 
-_ADDRESS_REMEDY = "wrap this middleware in Werkzeug's ProxyFix, or pass a function as key"
+_ADDRESS_REMEDY = (
+    "wrap this middleware in Werkzeug's ProxyFix, with the number of your proxies as x_for"
+)
 
 
 def client_address(environ: Environ) -> str | None:
@@ -34,7 +36,7 @@ class RateLimitMiddleware:
         client: Client,
         rule: str,
         *,
-        key: Callable[[Environ], str | None] = client_address,
+        key: Callable[[Environ], object] = client_address,
         cost: int | Callable[[Environ], int | None] | None = None,
         limits: Limits | Callable[[Environ], Limits | None] | None = None,
         skip: Callable[[Environ], bool] | None = None,
@@ -60,23 +62,20 @@ class RateLimitMiddleware:
             origins=origins,
             on_failure=on_failure,
         )
-        self._tokens = Tokens(lambda: client, self._guard)
+        self._tokens = Tokens(self._guard)
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
         def header(name: str) -> str | None:
             return environ.get(_variable_of(name))
 
         origin, is_preflight = CorsRequest.of(environ.get("REQUEST_METHOD", ""), header)
-        check = self._guard.check_now(environ, header, is_preflight)
-        if check is None:
+        taken = self._tokens.take(self._guard.check_now(environ, header, is_preflight))
+        if taken is None:
             return self.app(environ, start_response)
-        if isinstance(check, Denial):
-            return self._deny(start_response, origin, check)
-        answer = self._tokens.take(check)
-        if isinstance(answer, Denial):
-            return self._deny(start_response, origin, answer)
-        environ["weir.answer"] = answer
-        if denial := self._guard.judge(check, answer):
+        if isinstance(taken, Denial):
+            return self._deny(start_response, origin, taken)
+        answer = environ["weir.answer"] = taken.answer
+        if denial := self._guard.judge(answer):
             return self._deny(start_response, origin, denial)
 
         def start(status: str, headers: Headers, exc_info: object = None) -> Any:
@@ -85,7 +84,7 @@ class RateLimitMiddleware:
 
         if not answer.permit:
             return self.app(environ, start)
-        release = partial(self._tokens.release, check, answer)
+        release = partial(self._tokens.release, taken)
         try:
             return _ClosingBody(self.app(environ, start), release)
         except BaseException:
@@ -119,6 +118,7 @@ class _ClosingBody:
             on_close()
 
 
+@cache
 def _variable_of(header: str) -> str:
     name = header.upper().replace("-", "_")
     return name if name in ("CONTENT_LENGTH", "CONTENT_TYPE") else f"HTTP_{name}"

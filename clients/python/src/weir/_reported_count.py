@@ -1,5 +1,6 @@
-"""Counts the checks that `on_failure` has decided, and reports them to a node that answers."""
+"""Counts trouble that only the application sees, and reports it to a node that answers."""
 
+import json
 import math
 import os
 import threading
@@ -20,8 +21,10 @@ _MOMENT_SECONDS = 0.005
 _COUNTED = 204
 
 
-class FailureCounter:
-    def __init__(self) -> None:
+class ReportedCount:
+    def __init__(self, field: str) -> None:
+        """`field` is that of the report."""
+        self._field = field
         self.total = 0
         self._unreported = 0
         self._paused_until = -math.inf
@@ -34,7 +37,9 @@ class FailureCounter:
 
     def report_to(self, node: Node) -> None:
         """A count that the node does not confirm stays for the next report."""
-        if not self._unreported or node.refuses_reports or monotonic() < self._paused_until:
+        if not self._unreported or monotonic() < self._paused_until:
+            return
+        if self._field in node.refused_reports:
             return
         with self._own_lock():
             self._paused_until = monotonic() + _PAUSE_SECONDS
@@ -44,9 +49,12 @@ class FailureCounter:
             self._put_back(count)
 
     def _send(self, node: Node, count: int) -> None:
-        status = run_blocking(_in_time(_post(node.pool, count)))
+        status = run_blocking(
+            _in_time(_post(node.pool, json.dumps({"count": 0, self._field: count})))
+        )
         if status != _COUNTED:
-            node.refuses_reports = status is not None and not is_transient(status)
+            if status is not None and not is_transient(status):
+                node.refused_reports.add(self._field)
             self._put_back(count)
 
     def _put_back(self, count: int) -> None:
@@ -61,11 +69,11 @@ class FailureCounter:
         return self._lock
 
 
-def _post(pool: Pool, count: int) -> Steps[int]:
+def _post(pool: Pool, body: str) -> Steps[int]:
     """A report has its own connection, so no check waits for it."""
     timeout = f"Weir-Timeout-Ms: {_REPORT_SECONDS_MAX * 1000}\r\n"
     with closing((yield from pool.connect())) as connection:
-        yield from connection.send(pool.request("/v1/failures", timeout, f'{{"count":{count}}}'))
+        yield from connection.send(pool.request("/v1/failures", timeout, body))
         return (yield from Response().read(connection)).status
 
 
