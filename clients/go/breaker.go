@@ -49,7 +49,7 @@ func (b *breaker) halfOpen() {
 
 // showsHealth is also true for a node that lacks one rule, because it still answers checks of the others.
 func showsHealth(failure *Failure) bool {
-	return failure == nil || failure.Code == "rule_not_loaded"
+	return failure == nil || failure.isOfRule()
 }
 
 func (b *breaker) record(now time.Time, failure *Failure) {

@@ -3,6 +3,7 @@ package weir
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"time"
 )
 
@@ -19,8 +20,10 @@ type Check struct {
 	Limits []Limit
 	// MaxWait is how long the work may wait for its turn, up to a minute.
 	MaxWait time.Duration
-	// SettleWithin is how long a reservation can be settled. Default: a minute. Only for Reserve.
+	// SettleWithin is how long a reservation can be settled. Default: an hour. Only for Reserve.
 	SettleWithin time.Duration
+	// Age names the permit that Refund returns: it is the time since the answer of its check.
+	Age time.Duration
 }
 
 // Tokens returns a value for [Check.Cost].
@@ -55,7 +58,8 @@ type Answer struct {
 
 // A Failure says why no node has answered.
 type Failure struct {
-	// Code is unreachable, deadline, unavailable, server_error, bad_answer, rule_not_loaded or circuit_open.
+	// Code is unreachable, deadline, unavailable, server_error, bad_answer or circuit_open.
+	// If the rules of the nodes do not fit the check, it is rule_not_loaded, unknown_rule or limits_not_accepted.
 	Code   string
 	Detail string
 	// MayBeCounted is false if no node has executed the call, so that it is safe to repeat.
@@ -69,15 +73,30 @@ type Failure struct {
 	isForeign bool
 }
 
+// isOfRule says whether the node still answers the checks of other rules.
+func (f *Failure) isOfRule() bool {
+	return f.Code == "rule_not_loaded" || f.Code == "unknown_rule" || f.Code == "limits_not_accepted"
+}
+
+var namedRule = regexp.MustCompile(`rule "([^"]*)"`)
+
+// rule returns the rule that the node has named, or else first.
+func (f *Failure) rule(first string) string {
+	if match := namedRule.FindStringSubmatch(f.Detail); match != nil {
+		return match[1]
+	}
+	return first
+}
+
 func (f *Failure) Error() string {
 	return fmt.Sprintf("weir: the limiter fails (%s): %s", f.Code, f.Detail)
 }
 
-// A RequestError is an error of the caller, such as an unknown rule or a wrong token.
+// A RequestError is an error of the caller, such as a wrong token.
 // [Options.OnFailure] does not apply to it.
 type RequestError struct {
 	Status int
-	// Code is stable, for example unknown_rule.
+	// Code is stable, for example unauthorized.
 	Code   string
 	Detail string
 }
@@ -93,6 +112,7 @@ type requestBody struct {
 	Descriptors    map[string]string `json:"descriptors,omitempty"`
 	Limits         []Limit           `json:"limits,omitempty"`
 	MaxWaitMs      int64             `json:"maxWaitMs,omitempty"`
+	AgeMs          *int64            `json:"ageMs,omitempty"`
 	ForMs          int64             `json:"forMs,omitempty"`
 	Usage          bool              `json:"usage,omitempty"`
 	IncludeBlocked bool              `json:"includeBlocked,omitempty"`

@@ -45,7 +45,7 @@ type Options struct {
 	// Deadline is the longest duration of a call, for all nodes together. Default: 500 ms.
 	// Time in which this process does not run is added.
 	Deadline time.Duration
-	// Token is the token of the nodes' data listener, if they have one.
+	// Token is the access token, if the nodes have one. Default: the variable WEIR_TOKEN.
 	Token string
 	// TLS has the authority and the client certificate for https. The client uses a copy.
 	TLS *tls.Config
@@ -67,7 +67,8 @@ type Client struct {
 	log     throttledLog
 	outages outageLog
 
-	failures    failureCounter
+	failures, untrustedRequests reportedCount
+
 	givenLimits givenLimits
 	// callFailed is when a call has last ended without an answer.
 	callFailed atomic.Pointer[time.Time]
@@ -78,7 +79,10 @@ func New(options Options) (*Client, error) {
 	if options.Deadline == 0 {
 		options.Deadline = defaultDeadline
 	}
-	options.Token = strings.TrimSpace(options.Token)
+	tokenSource := "Options.Token"
+	if options.Token = strings.TrimSpace(options.Token); options.Token == "" {
+		tokenSource, options.Token = "WEIR_TOKEN", strings.TrimSpace(os.Getenv("WEIR_TOKEN"))
+	}
 	variable := strings.TrimSpace(os.Getenv("WEIR_URL"))
 	usesVariable := len(options.URLs) == 0 && variable != ""
 	if usesVariable {
@@ -92,9 +96,10 @@ func New(options Options) (*Client, error) {
 	case options.Deadline < time.Millisecond || options.Deadline > maxDeadline:
 		return nil, fmt.Errorf("weir: Options.Deadline is %v: choose 1ms to %v", options.Deadline, maxDeadline)
 	case strings.ContainsFunc(options.Token, func(r rune) bool { return r < ' ' || r > '~' }):
-		return nil, errors.New("weir: Options.Token must be one line of printable ASCII")
+		return nil, fmt.Errorf("weir: %s must be one line of printable ASCII", tokenSource)
 	}
 	client := &Client{options: options, log: throttledLog{logger: options.Logger}, outages: outageLog{logger: options.Logger}}
+	client.failures.format, client.untrustedRequests.format = `{"count":%d}`, `{"count":0,"untrustedProxy":%d}`
 	for index, address := range options.URLs {
 		node, ok := newNode(strings.TrimSpace(address), options)
 		if !ok {
@@ -105,7 +110,7 @@ func New(options Options) (*Client, error) {
 			}
 			return nil, fmt.Errorf("weir: Options.URLs[%d] is invalid: %s", index, advice)
 		}
-		node.failures = &client.failures
+		node.reports = []report{{count: &client.failures}, {count: &client.untrustedRequests}}
 		client.nodes = append(client.nodes, node)
 	}
 	return client, nil
@@ -148,7 +153,12 @@ func (c *Client) Settle(ctx context.Context, reservation string, cost int) (Answ
 // Refund returns the tokens of a check, or only its permits if it has taken some.
 // If the limiter fails, the answer has only Failure.
 func (c *Client) Refund(ctx context.Context, check Check) (Answer, error) {
-	reply, err := c.send(ctx, call{path: "/v1/refund", body: check.step()})
+	body := check.step()
+	if check.Age > 0 {
+		ageMs := check.Age.Milliseconds()
+		body.AgeMs = &ageMs
+	}
+	reply, err := c.send(ctx, call{path: "/v1/refund", body: body})
 	return reply.Answer, err
 }
 
@@ -188,7 +198,11 @@ func (c *Client) conclude(ctx context.Context, rule string, decision Decision) D
 		mode = c.options.OnFailure
 	}
 	c.failures.add()
-	c.outages.failed(ctx, mode, decision.Failure)
+	if decision.Failure.isOfRule() {
+		c.log.ruleFailed(ctx, mode, decision.Failure, rule)
+	} else {
+		c.outages.failed(ctx, mode, decision.Failure)
+	}
 	decision.Rule = rule
 	if mode == Open {
 		decision.Allowed, decision.Reason = true, "fallback_open"
@@ -218,7 +232,9 @@ func (c *Client) release(ctx context.Context, request Request, decision Decision
 	}
 	for index, step := range request.withSteps(decision).Steps {
 		if step.Permit && index < len(request.Checks) {
-			warn(c.Refund(ctx, request.Checks[index]))
+			check := request.Checks[index]
+			check.Age = max(1, time.Since(decision.permitTime))
+			warn(c.Refund(ctx, check))
 		}
 	}
 }

@@ -61,6 +61,19 @@ func TestNewRejectsInvalidOptionsWithoutRepeatingSecrets(t *testing.T) {
 	}
 }
 
+func TestTheDefaultTokenIsInTheVariable(t *testing.T) {
+	t.Setenv("WEIR_TOKEN", "secret\n")
+	url := serve(t, func(w http.ResponseWriter, r *http.Request, _ string) {
+		fmt.Fprintf(w, `{"allowed":true,"reason":%q}`, "got "+r.Header.Get("Authorization"))
+	})
+	for token, want := range map[string]string{"": "got Bearer secret", "own": "got Bearer own"} {
+		answer, err := newClient(t, Options{URLs: []string{url}, Token: token}).Check(context.Background(), Check{Rule: "api"})
+		if err != nil || answer.Reason != want {
+			t.Errorf("token %q: %s, %v", token, answer.Reason, err)
+		}
+	}
+}
+
 func TestGoroutinesGetTheirOwnAnswersWhileANodeFails(t *testing.T) {
 	failing := serve(t, func(w http.ResponseWriter, _ *http.Request, _ string) { w.WriteHeader(http.StatusBadGateway) })
 	echo := serve(t, func(w http.ResponseWriter, _ *http.Request, body string) {

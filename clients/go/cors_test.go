@@ -72,19 +72,22 @@ func TestPreflightsDoNotCountAndBrowsersCanReadTheRefusal(t *testing.T) {
 	}
 }
 
-func TestAHandlerThatIgnoresTheMethodStaysLimited(t *testing.T) {
-	for _, c := range []struct {
-		key, body string
-		runs      int
-	}{{"ada", "", 1000}, {"ada", "a body", 2}, {"", "", 1000}, {"", "a body", 2}} {
-		runs := 0
-		limit := limitOf(t, 2, func(_ *http.Request, check *weir.Check) { check.Key = c.key })
-		for range c.runs + 2 {
-			// The function for Gin wraps a new handler for each request.
-			send(cors(false, limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ }))), http.MethodOptions, page, c.body)
-		}
-		if runs != c.runs {
-			t.Errorf("%+v: the handler ran %d times", c, runs)
+func TestAHandlerForAllMethodsGetsFiveGuesses(t *testing.T) {
+	for name, change := range map[string]func(*http.Request, *weir.Check){
+		"address":          func(*http.Request, *weir.Check) {},
+		"key":              func(_ *http.Request, check *weir.Check) { check.Key = "ada" },
+		"no key":           func(_ *http.Request, check *weir.Check) { check.Key = "" },
+		"cost of the body": func(r *http.Request, check *weir.Check) { check.Cost = weir.Tokens(int(r.ContentLength)) },
+	} {
+		for _, body := range []string{"", "a"} {
+			runs, limit := 0, limitOf(t, 5, change)
+			for range 200 {
+				// The function for Gin wraps a new handler for each request.
+				send(limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ })), http.MethodOptions, page, body)
+			}
+			if runs != 5 {
+				t.Errorf("%s, body %q: the handler ran %d times", name, body, runs)
+			}
 		}
 	}
 }
@@ -94,25 +97,26 @@ func TestANewKeyInOneCheckDoesNotRenewThePreflightsOfAnother(t *testing.T) {
 	handler := client.LimitAll(func(r *http.Request) weir.Request {
 		return weir.Request{Checks: []weir.Check{{Rule: "user", Key: fmt.Sprint(user)}, {Rule: "address", Key: r.RemoteAddr}}}
 	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs++ }))
-	for user = range 1010 {
+	for user = range 10 {
 		send(handler, http.MethodOptions, page, "")
 	}
-	if runs != 1000 {
+	if runs != 2 {
 		t.Errorf("the handler ran %d times", runs)
 	}
 }
 
-func TestAFloodBehindAProxyLeavesThePreflightsOfOtherClients(t *testing.T) {
-	forwarded, runs := "", map[string]int{}
-	handler := limitOf(t, 2, func(_ *http.Request, check *weir.Check) {
-		check.Key, _ = weir.AddressKey(forwarded)
-	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runs[forwarded]++ }))
-	for _, forwarded = range []string{"2001:db8::1", "203.0.113.7"} {
-		for range 1010 {
-			send(handler, http.MethodOptions, page, "")
-		}
-		if runs[forwarded] != 1000 {
-			t.Errorf("got %v", runs)
+func TestBrowsersWhoseRequestsPassAreNeverRefused(t *testing.T) {
+	for _, anonymous := range []string{"", "192.0.2.1", "the user"} {
+		var user string
+		handler := limitOf(t, 2, func(r *http.Request, check *weir.Check) {
+			if check.Key = user; r.Method == http.MethodOptions && anonymous != "the user" {
+				check.Key = anonymous
+			}
+		})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		for _, user = range strings.Split("aabbccdd", "") {
+			if preflight, put := send(handler, http.MethodOptions, page, ""), send(handler, http.MethodPut, page, ""); preflight.Code != 200 || put.Code != 200 {
+				t.Errorf("%q, user %s: got %d and %d", anonymous, user, preflight.Code, put.Code)
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -20,9 +21,11 @@ type limit struct {
 	requestOf      func(*http.Request) Request
 	sharesDecision bool
 	learned        allowedOrigins
-	preflights     preflightCounts
+	// preflights has the last Check that a node has counted of each preflightKind.
+	// If the CORS handler comes first, it stays empty, and requests return nothing.
+	preflights sync.Map
 
-	warnedOfOrigin, warnedOfPreflights atomic.Bool
+	warnedOfOrigin, warnedOfPrivateProxy, warnedOfPublicProxy atomic.Bool
 }
 
 // A limitedHandler is a handler behind the middleware.
@@ -44,15 +47,12 @@ func (h *limitedHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch request := h.requestOf(r); {
 	case len(request.Checks) == 0:
 		if !isPreflight(r) {
-			h.preflights.earn(r.RemoteAddr)
+			h.returnPreflights(r, nil, true)
 		}
 		h.next.ServeHTTP(w, r)
 		h.learned.learn(r, w.Header())
 	case isPreflight(r):
-		decision := h.checkPreflight(h.checkContext(r, false), r, request)
-		if h.admit(w, r, request, decision, nil) {
-			h.run(w, r, decision)
-		}
+		h.servePreflight(w, r, request)
 	case h.writeAddressKeys(w, r, request.Checks):
 		h.serve(w, r, request)
 	}
@@ -78,7 +78,7 @@ func keyOf(r *http.Request, check Check) (key string, ok bool) {
 func (h *limitedHandler) writeAddressKeys(w http.ResponseWriter, r *http.Request, checks []Check) (ok bool) {
 	for index, check := range checks {
 		if checks[index].Key, ok = keyOf(r, check); !ok {
-			advice := fmt.Errorf("RemoteAddr is %q, as on a Unix socket: set Check.Key to the AddressKey of the address that your proxy sends", r.RemoteAddr)
+			advice := fmt.Errorf("RemoteAddr is %q, as on a Unix socket: let your proxy send X-Forwarded-For, and %s", r.RemoteAddr, addressRemedy)
 			h.client.log.print(r.Context(), slog.LevelError, "weir: requests get status 400, because they have no client address", check.Rule, advice)
 			h.allowReading(r, w.Header())
 			detail := fmt.Sprintf("The request has no key for the limit %q: it has no client address.", check.Rule)
@@ -103,22 +103,56 @@ func (l *limit) checkContext(r *http.Request, waits bool) context.Context {
 
 func (h *limitedHandler) serve(w http.ResponseWriter, r *http.Request, request Request) {
 	ctx := r.Context()
-	decision, err := h.client.WaitAll(h.checkContext(r, request.maxWait() > 0), request)
+	h.noteAddressKeys(r, request.Checks)
+	request, decision, err := h.decide(h.checkContext(r, request.maxWait() > 0), request)
 	if err == nil {
 		for _, check := range request.Checks {
 			h.compareLimits(ctx, check)
+		}
+		if decision.Failure == nil {
+			h.returnPreflights(r, request.Checks, decision.Allowed)
 		}
 	}
 	if !h.admit(w, r, request, decision, err) {
 		return
 	}
 	defer h.client.release(ctx, request, decision)
-	h.preflights.earn(r.RemoteAddr)
 	if decision.Delay > 0 {
 		advice := errors.New("set Check.MaxWait, or wait for the Delay of AnswerOf in the handler")
 		h.client.log.print(ctx, slog.LevelWarn, "weir: requests start before their turn in a leaky bucket", decision.Rule, advice)
 	}
 	h.run(w, r, decision)
+}
+
+// decide returns the checks that the decision is about.
+func (l *limit) decide(ctx context.Context, request Request) (Request, Decision, error) {
+	decision, err := l.client.WaitAll(ctx, request)
+	if rest, ok := request.without(decision); ok {
+		return l.decide(ctx, rest)
+	}
+	return request, decision, err
+}
+
+// without removes what has made a request fail open, if that is a rule or its limits, and other checks remain.
+// Otherwise a client that can cause such a check would switch off all others.
+func (r Request) without(decision Decision) (rest Request, ok bool) {
+	failure := decision.Failure
+	if failure == nil || !failure.isOfRule() || !decision.Allowed {
+		return r, false
+	}
+	rule := failure.rule(r.Checks[0].Rule)
+	rest = Request{Usage: r.Usage}
+	for _, check := range r.Checks {
+		if check.Rule != rule {
+			rest.Checks = append(rest.Checks, check)
+		} else if failure.Code != "limits_not_accepted" {
+			ok = true
+		} else {
+			ok, check.Limits = ok || check.Limits != nil, nil
+			rest.Checks = append(rest.Checks, check)
+		}
+	}
+	return rest, ok && len(rest.Checks) > 0
 }
 
 // admit writes the result of a check into the response. It returns false if it has responded.

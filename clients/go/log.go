@@ -112,6 +112,17 @@ func (l *throttledLog) print(ctx context.Context, level slog.Level, message, rul
 	}
 }
 
+func (l *throttledLog) ruleFailed(ctx context.Context, mode FailureMode, failure *Failure, firstRule string) {
+	effect, rule := "it limits nothing", failure.rule(firstRule)
+	if mode == Closed {
+		effect = "its checks are refused"
+	}
+	if l.isDue(logLine{message: effect, rule: rule}) {
+		text := fmt.Sprintf("Weir fails %s for the rule %q, so %s (%s): %s", mode, rule, effect, failure.Code, failure.Detail)
+		cmp.Or(l.logger, slog.Default()).WarnContext(ctx, text)
+	}
+}
+
 func (l *throttledLog) isDue(line logLine) bool {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()

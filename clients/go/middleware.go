@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 // Limit returns a middleware that checks each request under a rule. It adds the RateLimit
 // fields to all responses, and answers refused requests with 429 and a problem body.
 // It returns the permit of a concurrency limit when the handler ends, also by a panic.
+// Limit panics if the rule is empty.
 //
 // The handler gets the same ResponseWriter, so it can flush and hijack. The functions of customize also run
-// for a CORS preflight. If they leave its key empty, it is checked by address, without Descriptors and Limits.
+// for a CORS preflight. It counts apart from the requests, under the address of the client.
 //
 // The key is the address of the client. Each function of customize may change the check:
 //
@@ -63,6 +65,9 @@ func (c *Client) Middleware(options MiddlewareOptions) (*Middleware, error) {
 
 // Limit is like [Client.Limit].
 func (m *Middleware) Limit(rule string, customize ...func(*http.Request, *Check)) func(http.Handler) http.Handler {
+	if strings.TrimSpace(rule) == "" {
+		panic(`weir: the rule of Limit is empty: give the name of a rule, such as "api"`)
+	}
 	return m.newLimit(false, func(r *http.Request) Request {
 		checks := []Check{{Rule: rule, Key: r.RemoteAddr}}
 		for _, change := range customize {

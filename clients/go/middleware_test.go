@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,11 +15,13 @@ import (
 
 var hello = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "hello") })
 
+var anyAge = regexp.MustCompile(`"ageMs":\d+`)
+
 // recording returns a client whose node always answers the same, and the requests to this node.
 func recording(t *testing.T, options Options, status int, answer string) (*Client, func() []string) {
 	requests := make(chan string, 100)
 	options.URLs = []string{serve(t, func(w http.ResponseWriter, r *http.Request, body string) {
-		requests <- r.URL.Path + " " + body
+		requests <- r.URL.Path + " " + anyAge.ReplaceAllString(body, `"ageMs":0`)
 		w.Header().Set("RateLimit", `"api/2";r=0;t=2`)
 		w.WriteHeader(status)
 		fmt.Fprint(w, answer)
@@ -59,6 +62,10 @@ func TestResponses(t *testing.T) {
 		{name: "negative cost", cost: -1, nodeStatus: 400, answer: `{"code":"invalid_cost","detail":"x"}`,
 			status: 500, body: `"code":"internal"`},
 		{name: "unknown rule", onFailure: Open, nodeStatus: 400, answer: `{"code":"unknown_rule","detail":"x"}`,
+			status: 200, body: "hello"},
+		{name: "unknown rule, closed", nodeStatus: 400, answer: `{"code":"unknown_rule","detail":"x"}`,
+			status: 503, body: `"code":"overloaded"`, retryAfter: "1"},
+		{name: "wrong token", onFailure: Open, nodeStatus: 401, answer: `{"code":"unauthorized","detail":"x"}`,
 			status: 500, body: `"code":"internal"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -72,6 +79,16 @@ func TestResponses(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnEmptyRuleStopsTheStart(t *testing.T) {
+	client, _ := recording(t, Options{}, 200, allowed)
+	defer func() {
+		if got := fmt.Sprint(recover()); !strings.Contains(got, "the rule of Limit is empty") {
+			t.Errorf("got %s", got)
+		}
+	}()
+	client.Limit("")
 }
 
 func TestTheAddressOfTheRequestHasOneKey(t *testing.T) {
@@ -99,7 +116,7 @@ func TestOnlyAPermitReturnsHoweverTheHandlerEnds(t *testing.T) {
 	body := ` {"rule":"api","key":"192.0.2.1/32"}`
 	for answer, want := range map[string][]string{
 		allowed: {"/v1/check" + body},
-		`{"allowed":true,"reason":"under_limit","permit":true}`: {"/v1/check" + body, "/v1/refund" + body},
+		`{"allowed":true,"reason":"under_limit","permit":true}`: {"/v1/check" + body, `/v1/refund {"rule":"api","key":"192.0.2.1/32","ageMs":0}`},
 	} {
 		client, requests := recording(t, Options{}, 200, answer)
 		for _, ending := range []string{"return", "disconnect", "panic"} {
@@ -157,15 +174,17 @@ func sendPreflight(client *Client, address string, checks ...Check) int {
 	return response.Code
 }
 
-func TestAPreflightOnlyAsksAndUsesTheAddressForMissingKeys(t *testing.T) {
-	client, requests := recording(t, Options{}, 200, `{"allowed":true,"reason":"under_limit","permit":true,"delayMs":50000}`)
+func TestAPreflightAsksForBlocksAndCountsOnlyUnderKnownLimits(t *testing.T) {
+	client, requests := recording(t, Options{}, 200, `{"allowed":true,"reason":"under_limit","permit":true}`)
 	keyless := Check{Rule: "b", Limits: []Limit{{"rate": "/m"}}, Descriptors: map[string]string{"since": "0"}}
-	for address, key := range map[string]string{"192.0.2.1:1234": "192.0.2.1/32", "@": "preflight"} {
-		status := sendPreflight(client, address, Check{Rule: "a", Key: "ada", Cost: Tokens(5), MaxWait: time.Minute}, keyless, keyless)
-		want := `/v1/check {"all":[{"rule":"a","key":"ada","cost":0},{"rule":"b","key":"` + key + `","cost":0}]}`
-		if got := requests(); status != 200 || !slices.Equal(got, []string{want}) {
-			t.Errorf("got %d after %q", status, got)
-		}
+	status := sendPreflight(client, "192.0.2.1:1234", Check{Rule: "a", Key: "ada", Cost: Tokens(5)}, keyless, keyless)
+	want := []string{
+		`/v1/check {"all":[{"rule":"a","key":"ada","cost":0},{"rule":"b","key":"192.0.2.1/32","cost":0}]}`,
+		`/v1/check {"rule":"a","key":"preflight:192.0.2.1/32","cost":5}`,
+		`/v1/refund {"rule":"a","key":"preflight:192.0.2.1/32","cost":5,"ageMs":0}`,
+	}
+	if got := requests(); status != 200 || !slices.Equal(got, want) {
+		t.Errorf("got %d after %q", status, got)
 	}
 }
 
@@ -194,48 +213,6 @@ func TestTheBlockOfAnAddressAppliesToAPreflightWithInvalidLimits(t *testing.T) {
 	}
 }
 
-func TestPreflightCountsAreBoundedAndLastAMinute(t *testing.T) {
-	var counts preflightCounts
-	for at := range 12_000 {
-		address := fmt.Sprintf("10.0.%d.%d", at/256, at%256)
-		counts.earn(address)
-		if counts.take(nil, address) > 0 || max(len(counts.used), len(counts.earned)) > 10_001 {
-			t.Fatalf("%s is refused, or there are too many counts: %d", address, len(counts.used))
-		}
-	}
-	for range 1000 {
-		counts.take(nil, "192.0.2.1")
-	}
-	wait := counts.take(nil, "192.0.2.1")
-	counts.end = counts.end.Add(-time.Minute)
-	if wait <= 0 || counts.take(nil, "192.0.2.1") != 0 {
-		t.Error("the count does not end after a minute")
-	}
-}
-
-func TestAFloodOfPreflightsWithAddressesAsKeysEnds(t *testing.T) {
-	for _, requests := range []int{0, 1700} {
-		var counts preflightCounts
-		for range requests {
-			counts.earn("192.0.2.1")
-		}
-		passing := func(address string, key func(int) string) (passed int) {
-			for at := range 12_000 {
-				if counts.take([]Check{{Key: key(at)}}, address) == 0 {
-					passed++
-				}
-			}
-			return passed
-		}
-		same := func(int) string { return "192.0.2.2" }
-		changing := func(at int) string { return fmt.Sprintf("10.0.%d.%d", at/256, at%256) }
-		got := []int{passing("192.0.2.1", same), passing("192.0.2.2", same), passing("192.0.2.1", changing)}
-		if !slices.Equal(got, []int{1000 + requests, 1000, 4 * (1000 + requests)}) || len(counts.used) > 10_001 {
-			t.Errorf("after %d requests: got %v, and %d counts", requests, got, len(counts.used))
-		}
-	}
-}
-
 func TestOneMiddlewareMayChangeTheLimitsOfAKey(t *testing.T) {
 	var log strings.Builder
 	client, _ := recording(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 200, allowed)
@@ -256,7 +233,7 @@ func TestLimitAllSendsOneRequestAndReturnsOnlyThePermits(t *testing.T) {
 	var decision Decision
 	get(context.Background(), client.LimitAll(func(*http.Request) Request { return Request{Checks: checks} })(
 		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { decision, _ = DecisionOf(r.Context()) })))
-	want := []string{`/v1/check {"all":[{"rule":"a","key":"192.0.2.1/32"},{"rule":"b","key":"ada"}]}`, `/v1/refund {"rule":"b","key":"ada"}`}
+	want := []string{`/v1/check {"all":[{"rule":"a","key":"192.0.2.1/32"},{"rule":"b","key":"ada"}]}`, `/v1/refund {"rule":"b","key":"ada","ageMs":0}`}
 	if got := requests(); !slices.Equal(got, want) || len(decision.Steps) != 2 || checks[0].Key != "192.0.2.1:1234" {
 		t.Errorf("got %q and %+v", got, decision)
 	}

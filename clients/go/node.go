@@ -23,10 +23,8 @@ type node struct {
 	// answers counts the calls that the node has answered.
 	answers atomic.Uint64
 
-	address  string
-	failures *failureCounter
-	// A proxy may refuse the route of reports. This holds until the address fails, as it does in a restart.
-	refusesReports atomic.Bool
+	address string
+	reports []report
 }
 
 func newNode(address string, options Options) (_ *node, ok bool) {
@@ -168,10 +166,12 @@ func (n *node) record(failure *Failure) {
 		return
 	}
 	n.breaker.record(time.Now(), failure)
-	if showsHealth(failure) {
-		n.failures.reportTo(n)
-	} else {
-		n.refusesReports.Store(false)
+	for index := range n.reports {
+		if report := &n.reports[index]; showsHealth(failure) {
+			report.sendTo(n.connector)
+		} else {
+			report.isRefused.Store(false)
+		}
 	}
 }
 

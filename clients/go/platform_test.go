@@ -126,7 +126,7 @@ func TestAServerOnAUnixSocketLogsTheMissingAddressAndTheRemedy(t *testing.T) {
 		}
 	}
 	server.Close()
-	if text := log.String(); strings.Count(text, "no client address") != 1 || !strings.Contains(text, "Unix socket: set Check.Key") {
+	if text := log.String(); strings.Count(text, "no client address") != 1 || !strings.Contains(text, "set RemoteAddr") {
 		t.Errorf("got the log %q", text)
 	}
 }
@@ -145,7 +145,7 @@ func TestEachMistakeInTheSetupIsLoggedOnceWithItsCause(t *testing.T) {
 		get(context.Background(), client.Limit(rule)(hello))
 	}
 	text := log.String()
-	if strings.Count(text, "no such rule") != 2 || strings.Count(text, "token is wrong") != 1 || strings.Contains(text, "Weir fails") {
+	if strings.Count(text, "no such rule") != 2 || strings.Count(text, "WEIR_TOKEN") != 1 || !strings.Contains(text, `Weir fails open for the rule \"typo\"`) || client.FailureCount() != 3 {
 		t.Errorf("got the log %s", text)
 	}
 }

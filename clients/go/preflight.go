@@ -6,18 +6,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 )
 
-const (
-	// A page can send all its preflights before its first request.
-	preflightAllowance = 1000
-	// Each request address has the preflights of this many clients, whatever its keys are.
-	preflightShares = 5
-	// With more addresses, the next minute begins early. A shared count would let a flood refuse them all.
-	maxPreflightAddresses = 10_000
-)
+// A preflight counts apart, under its address, and each request that passes returns one.
+// So a handler for all methods gets no more preflights than requests, and browsers lose nothing.
+const preflightPrefix, keylessPrefix = "preflight:", "preflight-keyless:"
 
 // isPreflight says whether a request looks like a browser's question for permission. Any client can send one.
 func isPreflight(r *http.Request) bool {
@@ -25,105 +18,102 @@ func isPreflight(r *http.Request) bool {
 		r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != ""
 }
 
-// checkPreflight checks with cost 0, and then counts the preflight in this process.
-func (l *limit) checkPreflight(ctx context.Context, r *http.Request, request Request) Decision {
-	address, hasAddress := AddressKey(r.RemoteAddr)
-	if !hasAddress {
-		address = "preflight"
-	}
-	var all, plain []Check
+type preflightKind struct{ rule, prefix string }
+
+// servePreflight first asks whether a key is blocked, and then counts the preflight.
+func (h *limitedHandler) servePreflight(w http.ResponseWriter, r *http.Request, request Request) {
+	ctx := h.checkContext(r, false)
+	address, _ := AddressKey(r.RemoteAddr)
+	var asked, counted []Check
 	for _, check := range request.Checks {
-		check.Cost, check.MaxWait = Tokens(0), 0
-		if key, ok := keyOf(r, check); ok && key != "" {
-			check.Key = key
-		} else {
-			check = Check{Rule: check.Rule, Key: address, Cost: check.Cost}
+		key, _ := keyOf(r, check)
+		// If the key needs credentials, so do the descriptors and limits, and a preflight has none.
+		hasKnownLimit := key == address || len(check.Descriptors) == 0 && len(check.Limits) == 0
+		own, prefix := check, preflightPrefix
+		if check.Key = key; key == "" {
+			check, prefix = Check{Rule: check.Rule, Key: address}, keylessPrefix
 		}
-		if !slices.ContainsFunc(all, check.sharesCount) {
-			all, plain = append(all, check), append(plain, Check{Rule: check.Rule, Key: check.Key, Cost: check.Cost})
+		own.Key = prefix + cmp.Or(address, key)
+		if hasKnownLimit && own.Key != prefix && !slices.ContainsFunc(counted, own.sharesCount) {
+			counted = append(counted, own)
+		}
+		if check.Cost, check.MaxWait = Tokens(0), 0; !slices.ContainsFunc(asked, check.sharesCount) {
+			asked = append(asked, check)
 		}
 	}
-	request.Checks = all
+	request.Checks = asked
+	h.noteAddressKeys(r, []Check{{Key: address}})
+	decision := h.askForBlocks(ctx, request)
+	if !h.admit(w, r, request, decision, nil) {
+		return
+	}
+	if decision.Failure != nil {
+		counted = nil
+	}
+	for _, check := range counted {
+		if check.Cost != nil && *check.Cost < 1 {
+			check.Cost = Tokens(1) // It may be the size of the body.
+		}
+		own, taken, err := h.decide(h.checkContext(r, check.MaxWait > 0), Request{Checks: []Check{check}})
+		if err != nil || taken.Failure != nil {
+			continue
+		}
+		prefix, _, _ := strings.Cut(check.Key, ":")
+		h.preflights.Store(preflightKind{check.Rule, prefix + ":"}, own.Checks[0])
+		if taken.Reason == "over_limit" {
+			h.admit(w, r, own, taken, nil)
+			return
+		}
+		defer h.client.release(ctx, own, taken)
+	}
+	h.run(w, r, decision)
+}
+
+// askForBlocks refuses only for a block or a failure. A preflight has no credentials, so its plan says nothing.
+func (l *limit) askForBlocks(ctx context.Context, request Request) Decision {
 	reply, err := l.client.send(ctx, checkCall(request))
 	// A preflight lacks the headers from which applications get descriptors and limits.
 	if err != nil {
-		request.Checks = plain
+		request.Checks = slices.Clone(request.Checks)
+		for index := range request.Checks {
+			request.Checks[index].Descriptors, request.Checks[index].Limits = nil, nil
+		}
 		reply, err = l.client.send(ctx, checkCall(request))
 	}
 	// The request that follows reports any other error.
-	rule := all[0].Rule
-	decision := Decision{Answer: Answer{Allowed: true, Rule: rule, Reason: "fallback_open"}}
-	if err == nil {
-		decision = request.withSteps(l.client.conclude(ctx, rule, reply.Decision))
+	rule := request.Checks[0].Rule
+	if err != nil {
+		return Decision{Answer: Answer{Allowed: true, Rule: rule, Reason: "fallback_open"}}
 	}
-	// Only a block or a failure refuses a preflight. It has no credentials, so its plan says nothing.
-	if !decision.Allowed && (decision.Failure != nil || reply.isBlock) {
-		return decision
+	decision := request.withSteps(l.client.conclude(ctx, rule, reply.Decision))
+	if rest, ok := request.without(decision); ok {
+		return l.askForBlocks(ctx, rest)
 	}
-	decision.Allowed, decision.RetryAfter = true, 0
-	decision.Header.Del("Retry-After")
-	if wait := l.preflights.take(all, r.RemoteAddr); wait > 0 {
-		l.warnOnce(ctx, &l.warnedOfPreflights, "weir: a client sends too many preflights, and gets 429: put the CORS handler before the limit", "rule", rule)
-		decision = Decision{Answer: Answer{Rule: rule, Reason: "over_limit", RetryAfter: wait}}
+	if decision.Failure == nil && !reply.isBlock {
+		decision.Allowed, decision.RetryAfter, decision.Header = true, 0, nil
 	}
 	return decision
 }
 
-func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.Key == other.Key }
-
-// preflightCounts gives each address 1,000 preflights a minute, and one more for each of its requests that passes.
-type preflightCounts struct {
-	mutex          sync.Mutex
-	used           map[string]int // by request address and client
-	totals, earned map[string]int // by request address
-	end            time.Time
-}
-
-func (p *preflightCounts) earn(address string) {
-	network, _ := AddressKey(address)
-	p.mutex.Lock()
-	defer p.mutex.Unlock()
-	p.renew()
-	p.earned[network]++
-}
-
-// take counts a preflight, or returns for how long it is refused.
-func (p *preflightCounts) take(checks []Check, address string) (wait time.Duration) {
-	network, _ := AddressKey(address)
-	client := network + " " + cmp.Or(addressInKeys(checks), network)
-	p.mutex.Lock()
-	defer p.mutex.Unlock()
-	left := p.renew()
-	share := preflightAllowance + p.earned[network]
-	if p.used[client] >= share || p.totals[network] >= preflightShares*share {
-		return left
+// returnPreflights is for a request that a node has decided, or that has no checks. It ignores errors.
+func (l *limit) returnPreflights(r *http.Request, checks []Check, passes bool) {
+	if r.Header.Get("Origin") == "" {
+		return
 	}
-	p.used[client]++
-	p.totals[network]++
-	return 0
-}
-
-// renew begins the next minute if it is due. It returns the time until the minute ends.
-func (p *preflightCounts) renew() time.Duration {
-	now := time.Now()
-	if !now.Before(p.end) || max(len(p.totals), len(p.earned)) > maxPreflightAddresses {
-		p.used, p.totals, p.earned = map[string]int{}, map[string]int{}, map[string]int{}
-		p.end = now.Add(time.Minute)
-	}
-	// Clients can choose their keys, so many keys must not renew the totals.
-	if len(p.used) > maxPreflightAddresses {
-		clear(p.used)
-	}
-	return p.end.Sub(now)
-}
-
-// addressInKeys returns the first key that is an address. Behind a proxy, only a key has that of the client.
-func addressInKeys(checks []Check) string {
-	for _, check := range checks {
-		address, _, _ := strings.Cut(check.Key, "/")
-		if network, ok := AddressKey(address); ok {
-			return network
+	l.preflights.Range(func(key, value any) bool {
+		kind, last := key.(preflightKind), value.(Check)
+		sender, hasAddress := AddressKey(r.RemoteAddr)
+		if at := slices.IndexFunc(checks, func(check Check) bool { return check.Rule == kind.rule }); !hasAddress && at >= 0 {
+			sender = checks[at].Key
 		}
-	}
-	return ""
+		// One used-up key must not lock out the browsers of all keys at its address.
+		hasKey := slices.ContainsFunc(checks, func(check Check) bool { return check.Rule == kind.rule && check.Key != "" })
+		if passes || hasKey && kind.prefix == keylessPrefix {
+			last.Key = kind.prefix + sender
+			_, _ = l.client.Refund(context.WithoutCancel(r.Context()), last)
+		}
+		return true
+	})
 }
+
+func (c Check) sharesCount(other Check) bool { return c.Rule == other.Rule && c.Key == other.Key }

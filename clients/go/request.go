@@ -24,6 +24,9 @@ type Decision struct {
 	// Usage has each limit of each check, if the request asks for it. It is empty if the keys are unlimited
 	// or blocked. It is nil if the limiter fails, or if no node with the counts of a key has answered.
 	Usage []LimitUsage
+
+	// permitTime is when the answer with a permit has arrived.
+	permitTime time.Time
 }
 
 // CheckAll is like [Client.Check], for several rules or with the usage.

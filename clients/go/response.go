@@ -30,7 +30,13 @@ func parseResponse(call *call, status int, header http.Header, text []byte) (rep
 	} else if !isProblem {
 		failure.Detail = fmt.Sprintf("status %d, %q", status, problem.Detail)
 	}
+	if ofRule := (&Failure{Code: problem.Code, Detail: problem.Detail}); isProblem && ofRule.isOfRule() {
+		return failed(ofRule), nil
+	}
 	switch {
+	case status == http.StatusUnauthorized && isProblem:
+		const detail = "the node refuses the access token of this client, or it has none: set the variable WEIR_TOKEN, or Options.Token"
+		return reply{}, &RequestError{Status: status, Code: problem.Code, Detail: detail}
 	case status < 500 && isTransient(status):
 		// It is not about the check.
 	case status < 500 && isProblem:
@@ -41,9 +47,6 @@ func parseResponse(call *call, status int, header http.Header, text []byte) (rep
 		// A node has counted nothing. A proxy may have lost the response of a node.
 		failure.Code, failure.MayBeCounted = "unavailable", !isProblem
 		failure.pause = parsePause(header.Get("Retry-After"))
-		if problem.Code == "rule_not_loaded" {
-			failure.Code = problem.Code
-		}
 	}
 	return failed(failure), nil
 }
@@ -126,6 +129,9 @@ func (b *answerBody) decision(header http.Header) Decision {
 		RetryAfter: milliseconds(b.RetryAfterMs), Reset: milliseconds(b.ResetMs), Delay: milliseconds(b.DelayMs),
 		Header: header, Permit: b.Permit, Reservation: b.Reservation,
 	}}
+	if b.Permit {
+		decision.permitTime = time.Now()
+	}
 	for _, step := range b.Steps {
 		decision.Steps = append(decision.Steps, step.decision(nil).Answer)
 	}

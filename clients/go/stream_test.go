@@ -114,7 +114,7 @@ func TestAStreamGivesWhatResponsesWouldGive(t *testing.T) {
 		"whole":   `{"allowed":true,"reason":"under_limit","rule":"api","limit":5,"remaining":4,"headers":{"ratelimit-policy":"p","ratelimit":"a"}},3`,
 		"similar": `3,2,0,1500.5,"\"b\""`,
 		"fields":  `3,1,0,0,{"x-ratelimit-limit":"5"}`,
-		"typo":    `{"status":400,"code":"unknown_rule","detail":"x"},{}`,
+		"typo":    `{"status":400,"code":"invalid_key","detail":"x"},{}`,
 		"busy":    `{"status":503,"code":"overloaded","detail":"x"},{"retry-after":"600"}`,
 	}
 	client := streamingClient(t, streaming(t, func(checks [][]json.RawMessage) string {
@@ -135,7 +135,7 @@ func TestAStreamGivesWhatResponsesWouldGive(t *testing.T) {
 		t.Errorf("got %+v", fields)
 	}
 	var rejected *RequestError
-	if _, err := client.Check(context.Background(), Check{Rule: "typo"}); !errors.As(err, &rejected) || rejected.Code != "unknown_rule" {
+	if _, err := client.Check(context.Background(), Check{Rule: "typo"}); !errors.As(err, &rejected) || rejected.Code != "invalid_key" {
 		t.Errorf("got %v", err)
 	}
 	if large := checkOn(client, strings.Repeat("x", maxStreamedBytes)); large.Reason != "request" {

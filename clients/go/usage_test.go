@@ -40,7 +40,7 @@ func TestTheHandlerGetsTheUsageAndTheRefundDoesNotAskForIt(t *testing.T) {
 			t.Errorf("got %+v and %+v", answer, usage)
 		}
 		body := ` {"rule":"api","key":"192.0.2.1/32","descriptors":{"plan":"pro"}`
-		sent := []string{"/v1/check" + body + field + `,"usage":true}`, "/v1/refund" + body + "}"}
+		sent := []string{"/v1/check" + body + field + `,"usage":true}`, "/v1/refund" + body + `,"ageMs":0}`}
 		if got := requests(); !slices.Equal(got, sent) {
 			t.Errorf("got %q", got)
 		}

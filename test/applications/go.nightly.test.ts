@@ -65,7 +65,7 @@ rules:
 
 /** Calls the functions of the page, and prints their results. */
 const CALLER = `package main
-import ("context"; "errors"; "fmt"; "net/http"; "net/http/httptest"; "os"; "time"; "weir")
+import ("cmp"; "context"; "errors"; "fmt"; "net/http"; "net/http/httptest"; "os"; "strings"; "time"; "weir")
 
 func main() {
 	client, err := weir.New(weir.Options{URLs: os.Args[1:], OnFailure: weir.Closed, Deadline: time.Minute})
@@ -92,15 +92,24 @@ func main() {
 		routes.ServeHTTP(response, httptest.NewRequest("GET", path, nil))
 		fmt.Printf("%d %.3s\\n", response.Code, response.Body)
 	}
+	proxied := behindProxy(client.Limit("per-team")(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+	// Each visitor invents an address. A proxy adds the real one to its line, or in a new line.
+	for _, lines := range [][]string{{"192.0.2.1, 203.0.113.7"}, {"192.0.2.2", "203.0.113.7"}, {"192.0.2.3,203.0.113.7"}, {"203.0.113.8"}} {
+		request, response := httptest.NewRequest("GET", "/", nil), httptest.NewRecorder()
+		request.Header["X-Forwarded-For"] = lines
+		proxied.ServeHTTP(response, request)
+		fmt.Println(response.Code)
+	}
 }`
 
-test('the functions of the page limit by API key and by team, and settle', async ({ skip }) => {
+test('the functions of the page limit by key, team and address, and settle', async ({ skip }) => {
   skip(WITHOUT_GO !== undefined, WITHOUT_GO)
   const { folder, write } = folderOfTest()
   const functions = [
     example(docs, 'go', 'func limitExports'),
     example(docs, 'go', 'func answerPrompt'),
     example(docs, 'go', 'func limitTeams'),
+    example(docs, 'go', 'func behindProxy'),
   ]
   write('main.go', [CALLER, ...functions].join('\n'))
   await buildWithWeir(folder)
@@ -114,7 +123,8 @@ test('the functions of the page limit by API key and by team, and settle', async
     expect.stringMatching(/^retry in /),
   ])
   // The refusal of the team takes nothing from the user.
-  expect(lines.slice(8)).toEqual(['200 1 1', '200 2 0', '429 {"t', '200 3 1'])
+  expect(lines.slice(8, 12)).toEqual(['200 1 1', '200 2 0', '429 {"t', '200 3 1'])
+  expect(lines.slice(12)).toEqual(['200', '200', '429', '200'])
 })
 
 test('the test of the page passes without a cluster', async ({ skip }) => {

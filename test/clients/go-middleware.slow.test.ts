@@ -38,6 +38,7 @@ const shared: { rules: object; warnings: Record<string, string>; scenarios: Scen
   JSON.parse(readRepositoryFile('test/clients/middleware-scenarios.json'))
 const cluster = temporaryCluster(1, JSON.stringify(shared.rules))
 const { folder, write } = temporaryFolder()
+let applications = 0
 
 beforeAll(async () => {
   write('main.go', readRepositoryFile('test/clients/go-middleware/main.go'))
@@ -55,7 +56,9 @@ async function urlOf(node: Scenario['node']): Promise<string> {
 }
 
 async function startApplication(options: object, node?: Scenario['node']) {
-  const config = { clientOnFailure: 'open', url: await urlOf(node), ...options }
+  // Preflights count under the address.
+  const address = `192.0.2.${++applications}`
+  const config = { clientOnFailure: 'open', url: await urlOf(node), address, ...options }
   const child = spawn(join(folder, 'program'), [JSON.stringify(config)])
   onTestFinished(() => stopProcess(child, 'SIGKILL'))
   const log = text(child.stderr)
@@ -102,7 +105,7 @@ test.for(shared.scenarios)('$name', async (scenario) => {
     runs += request.runs
     expect(await state()).toMatchObject({ runs })
   }
-  const log = await endWithLog()
+  const log = (await endWithLog()).replaceAll('\\"', '"')
   for (const [kind, words] of Object.entries(shared.warnings))
     expect(log.split(words).length - 1, log).toBe(Number(scenario.warnings.includes(kind)))
 })

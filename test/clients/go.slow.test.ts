@@ -26,7 +26,7 @@ const STREAM_SCENARIO: Scenario = {
       expect(headers?.ratelimit).toContain(`"hundred";r=${remaining};`)
     }
     expect(results.filter(({ headers }) => headers?.['retry-after'])).toHaveLength(200)
-    expect(await player.check({ rule: 'none', key })).toEqual({ error: 'unknown_rule' })
+    expect(await player.check({ rule: 'none', key })).toMatchObject({ failure: 'unknown_rule' })
     expect(relay.peak).toBe(2)
   },
 }

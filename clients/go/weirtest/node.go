@@ -38,7 +38,7 @@ type Node struct {
 type counter struct{ rule, key string }
 
 // NewNode starts a node that ends with the test. tokens has the names of the rules, each with
-// the tokens of one key. Other rules are an error of the caller, as on a real node.
+// the tokens of one key. OnFailure decides the checks of other rules, as with a real node.
 func NewNode(t testing.TB, tokens map[string]int) *Node {
 	node := &Node{t: t, tokens: tokens, used: map[counter]int{}}
 	server := httptest.NewServer(http.HandlerFunc(node.serve))

@@ -2,7 +2,6 @@ package weirtest_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -59,8 +58,7 @@ func TestItFailsOnRequestAndRejectsOtherRules(t *testing.T) {
 			t.Errorf("got %+v", answer)
 		}
 	}
-	var rejected *weir.RequestError
-	if _, err := client.Check(ctx, weir.Check{Rule: "other"}); !errors.As(err, &rejected) || rejected.Code != "unknown_rule" {
-		t.Errorf("got %v", err)
+	if answer, err := client.Check(ctx, weir.Check{Rule: "other"}); answer.Failure == nil || answer.Failure.Code != "unknown_rule" {
+		t.Errorf("got %+v and %v", answer, err)
 	}
 }

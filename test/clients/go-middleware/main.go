@@ -26,9 +26,9 @@ type limit struct {
 
 var (
 	config struct {
-		URL, AppAllows  string
-		ClientOnFailure weir.FailureMode
-		Limits          []limit
+		URL, Address, AppAllows string
+		ClientOnFailure         weir.FailureMode
+		Limits                  []limit
 	}
 	// open counts the requests within the middleware, and held the handlers that wait for finish.
 	runs, open, held atomic.Int64
@@ -96,6 +96,7 @@ func main() {
 		handler = must(client.Middleware(one.MiddlewareOptions)).LimitAll(one.request)(handler)
 	}
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		r.RemoteAddr = config.Address
 		open.Add(1)
 		defer open.Add(-1)
 		ctx, cancel := context.WithCancel(r.Context())
