@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
@@ -19,6 +20,7 @@ const interceptor = example(docs, 'java', 'record WeirInterceptor')
 const timeout = 600_000
 const SPRING_PORT = '8080'
 const ORIGIN = 'https://app.example.test'
+const TOKEN = randomUUID()
 const RULES = `version: 1
 tiers:
   free: { limits: [{ rate: 2/month }] }
@@ -59,7 +61,7 @@ async function startApplication(nodes: readonly string[], ...options: string[]) 
     // The interceptor also sees the dispatch to this page.
     '--spring.web.error.path=/api/error',
   ]
-  const env = { ...process.env, SERVER_PORT: `${port}`, WEIR_URL: nodes.join() }
+  const env = { ...process.env, SERVER_PORT: `${port}`, WEIR_URL: nodes.join(), WEIR_TOKEN: TOKEN }
   const child = spawn('java', words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => stopProcess(child, 'SIGKILL'))
   let log = ''
@@ -131,7 +133,7 @@ test('each request counts once under its plan', { timeout }, async () => {
 })
 
 test('the interceptor moves past failing nodes, and can fail closed', { timeout }, async () => {
-  const cluster = await clusterOfTest(2, RULES)
+  const cluster = await clusterOfTest(2, RULES, ['--data-token-file', write('token', TOKEN)])
   const [first, second] = [cluster.named('n1'), cluster.named('n2')]
   const asked: unknown[] = []
   const faulty = []
@@ -153,4 +155,11 @@ test('the interceptor moves past failing nodes, and can fail closed', { timeout 
   await stopProcess(second.process, 'SIGKILL')
   expect((await send('/api/hello', { id: 'eve' })).status).toBe(503)
   expect(await runs()).toBe(5)
+})
+
+test('a request for a renamed rule passes, and the log names the rule', { timeout }, async () => {
+  const cluster = await clusterOfTest(1, RULES.replace('name: api', 'name: renamed'))
+  const { threeStatuses, log } = await startApplication([cluster.named('n1').url])
+  expect(await threeStatuses({ id: 'ada' })).toEqual([200, 200, 200])
+  await expect.poll(log).toContain('for rule=api:')
 })

@@ -7,7 +7,7 @@ import { sendJson } from '../http/json-requests.ts'
 import { listenLocally } from '../http/test-servers.ts'
 import { clusterOfTest, temporaryCluster } from '../processes/test-clusters.ts'
 import { folderOfTest } from '../temporary-folder.ts'
-import { type Language, PageFunction } from './page-functions.ts'
+import { type Language, PageFunction, TOKEN_IN_VARIABLE } from './page-functions.ts'
 
 const RULES = `version: 1
 tiers:
@@ -110,11 +110,9 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
     }
   },
 
-  async 'reports an unknown rule in the words of the node'({ page, live }) {
-    const question = { nodes: [live], rule: 'login', key: 'alice', fallback: 0 }
-    expect(await page.ask({ ...question, rule: 'logins' })).toMatch(
-      /^error: .*rule \\"logins\\" is not defined \(known: api, login\)/,
-    )
+  async 'returns the fallback for a renamed rule, and logs its name'({ page, live }) {
+    expect(await page.ask({ nodes: [live], rule: 'logins', key: 'alice', fallback: 60 })).toBe('60')
+    await expect.poll(() => page.log).toContain('the rule logins')
   },
 
   async 'hashes empty keys and those above 256 bytes'({ page, live }) {
@@ -128,13 +126,13 @@ const CASES: Readonly<Record<string, (stand: Stand) => Promise<void>>> = {
     }
   },
 
-  async 'sends the token, and reports a wrong one'({ page }) {
-    const token = randomUUID()
-    const flags = ['--data-token-file', folderOfTest().write('token', token)]
+  async 'sends WEIR_TOKEN or its own token, and reports a wrong one'({ page }) {
+    const flags = ['--data-token-file', folderOfTest().write('token', TOKEN_IN_VARIABLE)]
     const { host } = new URL((await clusterOfTest(1, RULES, flags)).named('n1').url)
     const question = { nodes: [host], rule: 'login', key: 'alice', fallback: -1 }
-    expect(await page.ask({ ...question, token })).toBe('0')
-    expect(await page.ask(question)).toMatch(/^error: .*unauthorized/)
+    expect(await page.ask(question)).toBe('0')
+    expect(await page.ask({ ...question, key: 'bob', token: TOKEN_IN_VARIABLE })).toBe('0')
+    expect(await page.ask({ ...question, token: randomUUID() })).toMatch(/^error: .*unauthorized/)
   },
 
   async 'takes what is not an answer of Weir for a failure'({ page, live }) {

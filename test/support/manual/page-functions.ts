@@ -12,6 +12,8 @@ const PAGE = 'docs/applications/other-languages.md'
 /** The nodes in the examples of the page. */
 const EXAMPLE_NODES = ['127.0.0.1:8080', '10.0.0.2:8080']
 
+export const TOKEN_IN_VARIABLE = 'the-token-in-the-variable-0123456789'
+
 /** How to run the function that `docs/applications/other-languages.md` has for a language. */
 export interface Language {
   readonly name: string
@@ -125,6 +127,7 @@ function withLongTimeout(code: string): string {
 
 /** The function of the page in a running program, which can be called many times. */
 export class PageFunction {
+  log = ''
   readonly #language: Language
   readonly #folder = mkdtempSync(join(tmpdir(), 'weir-language-'))
   #process: ChildProcess | undefined
@@ -159,7 +162,10 @@ export class PageFunction {
     const [command = '', ...words] = run
     const child = spawn(command, words, {
       cwd: this.#folder,
-      stdio: ['pipe', 'pipe', 'inherit'],
+      env: { ...process.env, WEIR_TOKEN: TOKEN_IN_VARIABLE },
+    })
+    child.stderr.on('data', (text) => {
+      this.log += text
     })
     this.#process = child
     this.#lines = createInterface({ input: child.stdout })
