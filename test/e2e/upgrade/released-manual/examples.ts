@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { get } from 'node:http'
 import { expect, onTestFinished } from 'vitest'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
@@ -25,6 +27,25 @@ async function reserving(code: string, { node, files }: Bench, call: string): Pr
 }
 
 const CHANGED: readonly Listed<Bench>[] = [
+  ...(
+    [
+      ['other-languages', 'java', 'final class Weir'],
+      ['other-languages', 'php', 'function retry_after'],
+      ['spring-boot', 'java', 'record WeirInterceptor'],
+      ['spring-boot', 'java', 'class Limits'],
+    ] as const
+  ).map(([name, language, text]) => ({
+    page: `docs/applications/${name}.md`,
+    language,
+    text,
+    // The code needs Java or PHP. This is the request that it sends to a sidecar.
+    async run(_code: string, { node }: Bench) {
+      const query = new URLSearchParams({ rule: 'requests', key: text, 'descriptor.plan': 'pro' })
+      const request = get(`${node.url}/v1/gate?${query}`, { headers: { 'Weir-Timeout-Ms': 5000 } })
+      const [response] = await once(request, 'response')
+      expect(response.resume().statusCode).toBe(204)
+    },
+  })),
   ...[
     'README.md',
     'docs/applications/go.md',
