@@ -1,3 +1,4 @@
+import { isBlock } from '../../src/control/managed/blocks.ts'
 import type { LimitPage } from '../../src/control/managed/views/limit-list.ts'
 import { limitsText } from '../../src/control/managed/views/limits-text.ts'
 import type { KeyInspection } from '../../src/runtime/node-api.ts'
@@ -78,9 +79,12 @@ export class LimitForm {
     >(path)
     if (noVerdict) return []
     const simple = simpleLimit(limits.map(({ limit }) => limit))
-    if (simple !== undefined || limits.length === 0) return simple === undefined ? [] : [simple]
+    if (simple !== undefined) return [simple]
+    if (limits.length === 0 && override === undefined) return []
     const query = new URLSearchParams({ origin: 'all', rule, key: override ?? '' })
-    const written = (await this.#api.request<LimitPage>(`rate-limits?${query}`)).limits[0]?.limits
+    const [entry] = (await this.#api.request<LimitPage>(`rate-limits?${query}`)).limits
+    // New limits replace those that a block covers.
+    const written = (isBlock(entry?.limits) ? entry?.afterwards?.[0] : entry)?.limits
     return Array.isArray(written) ? written : []
   }
 
