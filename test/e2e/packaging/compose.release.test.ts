@@ -53,7 +53,7 @@ describe.skipIf(missing !== undefined)('the compose file', { timeout: 180_000 },
 
   test('has an image that names the choice if it has no credentials', async () => {
     const start = docker.run('run', '--rm', 'weir:local')
-    await expect(start).rejects.toThrow(/data_token_missing.*--data-token-file.*--open-access/s)
+    await expect(start).rejects.toThrow(/--data-token-file.*--open-access.*data_token_missing/)
   })
 
   test('has rules that can be checked', async () => {
