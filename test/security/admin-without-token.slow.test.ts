@@ -287,7 +287,9 @@ describe('a file of tokens', () => {
   test('that is not there is an error at the start', async () => {
     const adminTokenFile = join(folder, 'none')
     const starting = createNode({ rules: RULES, adminTokenFile })
-    await expect(starting).rejects.toThrow(`admin token file ${adminTokenFile}: cannot be read`)
+    await expect(starting).rejects.toThrow(
+      `admin token file ${adminTokenFile}: cannot be read (write a token`,
+    )
   })
 
   test('is read again when it changes', async () => {

@@ -135,7 +135,9 @@ export class Credentials {
   async #readTokens(listener: TokenListener): Promise<object> {
     const path = this.#files[`${listener}Token`]
     if (path === undefined) return {}
-    const tokens = await readTokens(path, `${listener} token file ${path}`)
+    const choice = listener === 'data' ? ', or set openAccess in its place' : ''
+    const ifMissing = ` (write a token into it, such as one of "openssl rand -hex 32", and give that to the callers first${choice})`
+    const tokens = await readTokens(path, `${listener} token file ${path}`, ifMissing)
     this.#tokens.set(listener, new BearerTokens(tokens))
     return { tokens: tokens.length }
   }

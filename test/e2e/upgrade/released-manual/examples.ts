@@ -7,6 +7,7 @@ import { example, lineOf } from '../../../support/manual/page-examples.ts'
 import { startNode, stopProcess } from '../../../support/processes/real-node.ts'
 import { type Bench, RULES } from './bench.ts'
 import type { Listed } from './coverage.ts'
+import { OF_DEPLOYMENTS } from './deployments.ts'
 
 // The examples in the manual of `PREVIOUS_RELEASE` that the present guides do not have: those that have changed or
 // vanished, and those of the reference. After a release, empty `CHANGED`.
@@ -249,4 +250,4 @@ const OF_REFERENCE: readonly Listed<Bench>[] = [
   },
 ]
 
-export const EXAMPLES = [...CHANGED, ...OF_REFERENCE]
+export const EXAMPLES = [...CHANGED, ...OF_DEPLOYMENTS, ...OF_REFERENCE]
