@@ -14,17 +14,17 @@ import type {
 /** The rule is added when the names of all rules are known. */
 export type OpenLimit = { -readonly [K in keyof CountedLimit]: CountedLimit[K] }
 
-/** Converts valid descriptors to a level of the tree. `above`: the path to this level. */
+/** Converts valid descriptors to a level of the tree. `above`: the descriptors that lead to it. */
 export function buildLevel(
   descriptors: readonly DescriptorShape[],
-  above: readonly string[] = [],
+  above: readonly DescriptorShape[] = [],
 ): DescriptorLevel {
   const keys = new Map<string, OpenValues>()
   const keyWildcards: KeyWildcard[] = []
   for (const [order, descriptor] of descriptors.entries()) {
     const { key, value = '' } = descriptor
     const isKeyWildcard = value === '' ? key.endsWith('*') : key.includes('*')
-    const own = buildNode(descriptor, [...above, labelOf(descriptor)])
+    const own = buildNode(descriptor, [...above, descriptor])
     const node: DescriptorNode = isKeyWildcard ? { ...own, countsKey: true } : own
     if (isKeyWildcard) {
       const ofValue = value !== '' && { value: new TextPattern(value) }
@@ -57,7 +57,7 @@ interface OpenValues extends DescriptorValues {
   others?: DescriptorNode
 }
 
-function buildNode(descriptor: DescriptorShape, path: readonly string[]): DescriptorNode {
+function buildNode(descriptor: DescriptorShape, path: readonly DescriptorShape[]): DescriptorNode {
   const { value, descriptors = [], share_threshold: isShared } = descriptor
   const limit = buildLimit(descriptor, path)
   return {
@@ -69,12 +69,13 @@ function buildNode(descriptor: DescriptorShape, path: readonly string[]): Descri
 
 function buildLimit(
   { rate_limit: limit, shadow_mode: isShadow, quota_mode: isQuota, metadata }: DescriptorShape,
-  path: readonly string[],
+  path: readonly DescriptorShape[],
 ): DescriptorLimit | undefined {
   if (limit === undefined) return undefined
   const { name = '', unit = '', requests_per_unit: requestsPerUnit = 0, unlimited } = limit
   const common = {
-    path,
+    path: path.map(labelOf),
+    pathWithValues: path.map(({ key, value }) => (value ? `${key}_${value}` : key)),
     replaces: (limit.replaces ?? []).map((replaced) => replaced.name),
     ...(name !== '' && { name }),
     ...(metadata && { metadata }),

@@ -79,6 +79,8 @@ export interface DescriptorLimit {
   readonly name?: string
   /** For metrics: the key of each level, with its configured value if that is public: `user_crawler`. */
   readonly path: readonly string[]
+  /** For operators: the same with all values. Absent for the limit of a call. */
+  readonly pathWithValues?: readonly string[]
   /** Undefined if the descriptor is unlimited. */
   readonly counted?: CountedLimit
   /** The names of the limits that do not apply in a call with this descriptor. */
