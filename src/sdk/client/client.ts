@@ -44,6 +44,12 @@ export interface Check<Key extends Id = string> {
   readonly usage?: boolean | undefined
 }
 
+/** Tokens or permits that return. */
+export interface Refund extends Check<Id> {
+  /** Milliseconds since the answer of the check. It says which permit returns: an expired one frees no other. */
+  readonly ageMs?: number | undefined
+}
+
 /** One rule of a joint check, with its own key and cost. */
 export type Step<Key extends Id = string> = Omit<Check<Key>, 'compare' | 'maxWaitMs' | 'usage'>
 
@@ -170,7 +176,7 @@ export interface Client {
   /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
   usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
   /** Returns tokens, never above the burst. The answer is the state of the key afterwards. */
-  refund(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  refund(check: Refund, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
   penalty(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Says how a service has answered, for a rule with `adapt`. Returns whether a node has it. */

@@ -24,6 +24,7 @@ import type {
   Check,
   Client,
   KeysCheck,
+  Refund,
   ReserveCheck,
   ReserveStepsCheck,
   Settlement,
@@ -153,7 +154,7 @@ export class HttpClient implements Client {
       answerOf: (answer) => answer,
       signal: options?.signal,
       overloadedForMs: () => this.#overloadedForMs(),
-      abandon: (answer) => this.#returnPermits(body, answer),
+      abandon: (answer, ageMs) => this.#returnPermits(body, answer, ageMs),
     })
     if (last.failure !== undefined) this.#failures.add(1)
     return last.failure === undefined && last.delayMs ? { ...last, delayMs: 0 } : last
@@ -168,11 +169,12 @@ export class HttpClient implements Client {
   }
 
   /** For work that has its turn, but does not start. */
-  #returnPermits(check: Check | StepsCheck, answer: ClientAnswer): void {
+  #returnPermits(check: Check | StepsCheck, answer: ClientAnswer, ageMs: number): void {
     if (answer.failure !== undefined) return
     const steps = isJoint(check) ? check.all : [{ ...check, maxWaitMs: undefined }]
     steps.forEach((step, at) => {
-      if ((answer.steps?.[at] ?? answer).permit) this.refund(step).catch(() => undefined)
+      if ((answer.steps?.[at] ?? answer).permit)
+        this.refund({ ...step, ageMs }).catch(() => undefined)
     })
   }
 
@@ -322,9 +324,10 @@ export class HttpClient implements Client {
     )
   }
 
-  async refund(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+  async refund(check: Refund, options?: CallOptions): Promise<Decided | FailedAdjustment> {
+    const body = Object.assign(this.#toAdjustment(check), { ageMs: check.ageMs })
     return this.#callForKey<FailedAdjustment>(
-      { ...ADJUSTMENT, path: '/v1/refund', check: this.#toAdjustment(check) },
+      { ...ADJUSTMENT, path: '/v1/refund', check: body },
       options,
     )
   }

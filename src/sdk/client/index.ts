@@ -22,6 +22,7 @@ export type {
   Check,
   Client,
   KeysCheck,
+  Refund,
   ReserveCheck,
   ReserveStepsCheck,
   Settlement,

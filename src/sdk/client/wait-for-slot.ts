@@ -17,8 +17,8 @@ interface SlotRequest<Result> {
   /** After a failure: how long overloaded nodes want no calls, or 0. */
   overloadedForMs?(): number
   readonly signal?: AbortSignal | undefined
-  /** Gets a result that was allowed, if the signal is aborted before the work may start. */
-  abandon?(result: Result): void
+  /** Gets a result that was allowed and its age, if the signal is aborted before the work may start. */
+  abandon?(result: Result, ageMs: number): void
 }
 
 /**
@@ -35,6 +35,7 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
   for (let leftMs = maxWaitMs; ; leftMs = Math.max(0, Math.floor(endMs - performance.now()))) {
     signal?.throwIfAborted()
     const result = await ask(leftMs)
+    const answeredMs = performance.now()
     const { allowed, retryAfterMs, delayMs = 0, failure } = answerOf(result)
     // Otherwise a burst of waiting calls that overloads the node would all start at once.
     const overloadMs = failure === undefined ? 0 : (request.overloadedForMs?.() ?? 0)
@@ -47,7 +48,8 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     const isFinal = waitMs === 0 || isTooLate || failure !== undefined
     if (!isFinal && !signal?.aborted) await pause(waitMs, signal)
-    if (allowed && signal?.aborted) request.abandon?.(result)
+    if (allowed && signal?.aborted)
+      request.abandon?.(result, Math.floor(performance.now() - answeredMs))
     signal?.throwIfAborted()
     if (allowed || isFinal) return result
   }

@@ -25,6 +25,7 @@ export class HeldTokens {
   readonly #settle: Settle | undefined
   readonly #policies: string | undefined
   readonly #target: TokenReturn
+  readonly #takenMs = performance.now()
   /** The tokens that count for each step. Undefined until they are released. */
   #counted: readonly number[] | undefined
 
@@ -69,7 +70,10 @@ export class HeldTokens {
   #correct(used: UsedTokens | undefined): Promise<unknown>[] {
     const settle = this.#settle
     if (settle === undefined) {
-      return this.#permits.map((step) => this.#track([step], this.#target.adjust('refund', step)))
+      const ageMs = Math.floor(performance.now() - this.#takenMs)
+      return this.#permits.map((step) =>
+        this.#track([step], this.#target.adjust('refund', step, ageMs)),
+      )
     }
     if (this.#permits.length > 0) {
       return [this.#track(this.#steps, this.#settleWithPermits(settle, used ?? {}))]

@@ -15,6 +15,8 @@ export type Settle = (used: UsedTokens) => Promise<unknown>
 export type Adjust = (
   action: 'refund' | 'penalty',
   step: Step,
+  /** For a permit: the milliseconds since it was taken. */
+  ageMs?: number,
 ) => Promise<Omit<NodeAnswer, 'headers'>>
 
 /** An answer with the header fields for the limited client. */
@@ -46,8 +48,9 @@ export function settleWith(
 }
 
 export function adjustWith(client: Partial<Pick<Client, 'refund' | 'penalty'>>): Adjust {
-  return async (action, { rule, key, cost, descriptors, limits }) => {
-    const answer = await client[action]?.({ rule, key, cost, descriptors, limits })
+  return async (action, { rule, key, cost, descriptors, limits }, ageMs) => {
+    const change = { rule, key, cost, descriptors, limits, ageMs }
+    const answer = await client[action]?.(change)
     if (answer === undefined) throw new Error(`The client has no method \`${action}\`.`)
     if (answer.failure !== undefined) throw new Error(answer.failure.detail)
     return answer

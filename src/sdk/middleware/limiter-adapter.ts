@@ -165,8 +165,9 @@ function createNodeAdapter(
       }
       return { ...toLimiterResult(answer, check), settle: id === undefined ? undefined : settle }
     },
-    async adjust(action, step) {
-      const result = await node.adjust(action === 'refund' ? action : 'penalise', toNodeStep(step))
+    async adjust(action, step, ageMs) {
+      const change = Object.assign(toNodeStep(step), { ageMs })
+      const result = await node.adjust(action === 'refund' ? action : 'penalise', change)
       if (result.type === 'rejected') throw new Error(result.detail)
       return result
     },

@@ -6,5 +6,5 @@ export const RULES_TEXT = example('docs/applications/stores.md', 'yaml')
 export const RULES: object = parse(RULES_TEXT)
 /** With the policy that the page advises for logins. */
 export const SHARE_RULES: object = parse(
-  RULES_TEXT.replace('on_partition: fair', 'on_partition: share'),
+  RULES_TEXT.replace('limits_from_request: true', '$&, on_partition: share'),
 )

@@ -8,8 +8,8 @@ export function virtualClient(cluster: MemoryCluster, index: number): SharedClie
   const checks = () => cluster.node(index).checks
   return {
     check: async (check: Check | StepsCheck) => answerOf(await checks().check(check)),
-    refund: async (check) => answerOf(await checks().adjust('refund', check)),
-    penalty: async (check) => answerOf(await checks().adjust('penalise', check)),
+    refund: async (check: Check) => answerOf(await checks().adjust('refund', check)),
+    penalty: async (check: Check) => answerOf(await checks().adjust('penalise', check)),
   }
 }
 

@@ -71,16 +71,19 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     expect(app.handled.length).toBe(3)
   })
 
-  test.for([9_000, 20])('a stream that its client leaves costs its %i tokens', async (used) => {
-    const app = await start({ rule: 'tokens', cost: 1_000, count: usedTokens })
-    const call = await app.begin()
-    call.use(10)
-    call.write()
-    await call.leave()
-    call.use(used)
-    call.end()
-    await expect.poll(() => app.taken('tokens')).toBe(used)
-  })
+  test.for([9_000, 20])(
+    'a stream that its client leaves after %i tokens costs at least its estimate',
+    async (used) => {
+      const app = await start({ rule: 'tokens', cost: 1_000, count: usedTokens })
+      const call = await app.begin()
+      call.use(10)
+      call.write()
+      await call.leave()
+      call.use(used)
+      call.end()
+      await expect.poll(() => app.taken('tokens')).toBe(Math.max(used, 1_000))
+    },
+  )
 
   test.for([
     ['default options', { rule: 'jobs' }],
@@ -129,7 +132,7 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     expect(await repeat(5, app.status)).toEqual([200, 200, 200, 200, 200])
   })
 
-  test('handlers that never end their response return permits and tokens', async () => {
+  test('handlers that never end their response return permits, and pay their tokens', async () => {
     const all = [{ rule: 'jobs' }, { rule: 'tokens', cost: 1_000 }]
     const app = await start({ all, count: ({ used }: { used: number }) => ({ tokens: used }) })
     if (server.startsWith('Fastify')) {
@@ -142,14 +145,16 @@ describe.for(cases)('%s with a %s: count and permits', ([server, source]) => {
     const [written, piped] = [await app.begin(), await app.begin()]
     written.use(20)
     written.write()
-    piped.use(300)
+    piped.use(3_000)
     const stream = new PassThrough()
     piped.pipe(stream)
     stream.write('text')
     await delay(0)
     await Promise.all([written.leave(), piped.leave()])
     written.stop()
-    await expect.poll(() => Promise.all([app.taken('jobs'), app.taken('tokens')])).toEqual([0, 320])
+    await expect
+      .poll(() => Promise.all([app.taken('jobs'), app.taken('tokens')]))
+      .toEqual([0, server.startsWith('Fastify') ? 5_000 : 4_000])
   })
 })
 

@@ -1,6 +1,6 @@
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { rateLimit } from '../../../../src/sdk/middleware/express.ts'
 import {
   ResponseWatch,
@@ -8,6 +8,7 @@ import {
   WORK_SILENCE_MS,
 } from '../../../../src/sdk/middleware/outcome/response-watch.ts'
 import { buildServers } from '../../../support/http/http-servers.ts'
+import { openClient, startServers } from '../../../support/http/test-servers.ts'
 
 const RULES = [
   { name: 'tokens', limits: [{ rate: '20000/d' }] },
@@ -105,4 +106,23 @@ test('a waiting request is not handled if its connection closes without an event
   limit({ rule: 'jobs', maxWaitMs: 1_000 })
   request.socket.destroy()
   expect([await taken('jobs'), next.mock.calls]).toEqual([0, []])
+})
+
+test.for(['node', 'client'])('with a %s, a request that outlasts its permit frees no other', async (kind) => {
+  vi.useRealTimers()
+  const { node, url } = await startServers({ rules: { rules: RULES } })
+  const source = kind === 'node' ? { node } : { client: openClient(url) }
+  const response = new ServerResponse(new IncomingMessage(new Socket()))
+  const job = { rule: 'jobs', key: 'ann' }
+  await new Promise((next) => rateLimit({ ...source, rule: 'jobs', key: () => 'ann' })(response.req, response, next))
+  const now = performance.now.bind(performance)
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 700_000)
+  onTestFinished(() => clock.mockRestore())
+  node.nowMs += 700_000
+  await node.check(job)
+  const refund = source.client ? vi.spyOn(source.client, 'refund') : vi.spyOn(node, 'adjust')
+  response.end()
+  await expect.poll(() => refund.mock.calls.length).toBe(1)
+  await refund.mock.results[0]?.value
+  expect(await node.check({ ...job, cost: 0 })).toMatchObject({ remaining: 2 })
 })

@@ -27,12 +27,12 @@ async function serve(framework: string, options: object): Promise<string> {
 }
 
 describe.for(['Express', 'Fastify'])('if a user stops a stream of %s', (framework) => {
-  test.for([
+  test.for<[string, () => unknown, number]>([
     ['the estimate stays', () => 0, 4_000],
     ['the estimate of a named rule stays', () => ({ tokens: 0 }), 4_000],
     ['a higher usage counts', () => 5_000, 5_000],
     ['a promise has the exact usage', async () => 300, 300],
-  ] as const)('%s', async ([, given, used]) => {
+  ])('%s', async ([, given, used]) => {
     const client = openClient((await startServers({ rules: RULES })).url)
     const count = vi.fn<() => unknown>(given)
     const settle = vi.spyOn(client, 'settle')
