@@ -53,7 +53,7 @@ function watchedClient(url: string | string[], lateKeys: Set<string>): Source {
   return {
     client: {
       check: (check) => client.check(check),
-      async reserve(check: ReserveCheck) {
+      async reserve(check: ReserveCheck & { key: string }) {
         const waitedMs = performance.now() - (settlingSinceMs.get(check.key) ?? Infinity)
         if (waitedMs >= LATE_SETTLEMENT_MS) lateKeys.add(check.key)
         const answer = await client.reserve(check)

@@ -92,7 +92,7 @@ test('a key that is blocked again and again writes its custom duration once', as
     await cluster.pause(31_000)
   }
   const steps = check.mock.calls.flatMap(([call]) => ('all' in call ? call.all : []))
-  expect(steps.filter((step) => step?.key?.startsWith('length:') && step.cost)).toHaveLength(1)
+  expect(steps.filter((step) => `${step?.key}`.startsWith('length:') && step?.cost)).toHaveLength(1)
 })
 
 test.each([

@@ -108,21 +108,26 @@ test('a waiting request is not handled if its connection closes without an event
   expect([await taken('jobs'), next.mock.calls]).toEqual([0, []])
 })
 
-test.for(['node', 'client'])('with a %s, a request that outlasts its permit frees no other', async (kind) => {
-  vi.useRealTimers()
-  const { node, url } = await startServers({ rules: { rules: RULES } })
-  const source = kind === 'node' ? { node } : { client: openClient(url) }
-  const response = new ServerResponse(new IncomingMessage(new Socket()))
-  const job = { rule: 'jobs', key: 'ann' }
-  await new Promise((next) => rateLimit({ ...source, rule: 'jobs', key: () => 'ann' })(response.req, response, next))
-  const now = performance.now.bind(performance)
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 700_000)
-  onTestFinished(() => clock.mockRestore())
-  node.nowMs += 700_000
-  await node.check(job)
-  const refund = source.client ? vi.spyOn(source.client, 'refund') : vi.spyOn(node, 'adjust')
-  response.end()
-  await expect.poll(() => refund.mock.calls.length).toBe(1)
-  await refund.mock.results[0]?.value
-  expect(await node.check({ ...job, cost: 0 })).toMatchObject({ remaining: 2 })
-})
+test.for(['node', 'client'])(
+  'with a %s, a request that outlasts its permit frees no other',
+  async (kind) => {
+    vi.useRealTimers()
+    const { node, url } = await startServers({ rules: { rules: RULES } })
+    const source = kind === 'node' ? { node } : { client: openClient(url) }
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    const job = { rule: 'jobs', key: 'ann' }
+    await new Promise((next) =>
+      rateLimit({ ...source, rule: 'jobs', key: () => 'ann' })(response.req, response, next),
+    )
+    const now = performance.now.bind(performance)
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 700_000)
+    onTestFinished(() => clock.mockRestore())
+    node.nowMs += 700_000
+    await node.check(job)
+    const refund = source.client ? vi.spyOn(source.client, 'refund') : vi.spyOn(node, 'adjust')
+    response.end()
+    await expect.poll(() => refund.mock.calls.length).toBe(1)
+    await refund.mock.results[0]?.value
+    expect(await node.check({ ...job, cost: 0 })).toMatchObject({ remaining: 2 })
+  },
+)
