@@ -79,7 +79,7 @@ test.for([
   await expect.poll(() => listeners.mock.calls.length).toBe(2)
   caller.abort('gone')
   await expect(call).rejects.toBe('gone')
-  await expect.poll(() => asked.slice(1)).toEqual([JOB])
+  await expect.poll(() => asked.slice(1)).toEqual([{ ...JOB, ageMs: expect.any(Number) }])
 })
 
 test('a silent node gets the whole wait, and no second node is asked meanwhile', async () => {
