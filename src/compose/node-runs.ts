@@ -4,12 +4,14 @@ import type { Control } from '../control/open-control.ts'
 import type { Listeners } from '../protocols/listeners.ts'
 import type { Checks } from '../runtime/checks/checks.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
 
 /** All components of a node, with one incarnation and one clock. */
 export interface Run {
   readonly checks: Checks
   readonly runtime: Runtime
   readonly control: Control
+  readonly metrics: Metrics
   readonly listeners: Listeners
   readonly peerAddresses: readonly string[]
   /** Why the node must start again, if it must. */

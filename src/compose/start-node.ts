@@ -201,6 +201,7 @@ async function composeRun(
     checks,
     runtime,
     control,
+    metrics,
     listeners,
     restartReason,
     renewCredentials,

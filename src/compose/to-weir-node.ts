@@ -30,8 +30,8 @@ const CHECK_FIELDS = [
 ]
 const CHECK_WORDS = new Map([['compare', OTHER_DECISIONS]])
 
-/** The middleware and `weir serve` also read the rules of a node. They are no part of its public type. */
-export type NodeWithBook = WeirNode & { readonly book: RuleBook }
+/** The middleware and `weir serve` also use these. They are no part of the public type of a node. */
+export type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedProxy(): void }
 
 /** The library: what a program sees of the components of its node. */
 export function toWeirNode(runs: NodeRuns): NodeWithBook {
@@ -90,6 +90,7 @@ export function toWeirNode(runs: NodeRuns): NodeWithBook {
     },
     usage: (request: UsageRequest) => checks().usage(request),
     report: (report) => runs.current.control.adaptiveLimits.report(report),
+    noteUntrustedProxy: () => runs.current.metrics.untrustedProxyRequests.inc(1),
     reload: (rules) => runs.afterRestart(({ control }) => control.reloader.reload(rules)),
     readiness: () =>
       runs.isRestarting ? { ready: false, state: 'joining' } : status().readiness(),

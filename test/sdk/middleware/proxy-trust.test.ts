@@ -1,11 +1,14 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClient, rateLimit } from '../../../src/sdk/fetch/index.ts'
+import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
 import { openClient, startServers } from '../../support/http/test-servers.ts'
+import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { apps, statuses, trust } from './apps.ts'
 import { collectWarnings } from './warnings.ts'
 
+const nodes = nodesToClose()
 const warnings = collectWarnings()
 afterEach(async () => {
   trust.proxy = false
@@ -60,6 +63,17 @@ describe.each(apps)('%s', (framework, start) => {
     )
     await expect.poll(reported).toBe('1')
     expect(await warnings.read()).toContainEqual(expect.stringContaining('"trustProxy" in Fastify'))
+  })
+
+  test('a node in the process counts such a request, too', async () => {
+    const node = await nodes.create({
+      ...SMALL_TABLES,
+      rules: [{ name: 'api', limits: [{ rate: '5/h' }] }],
+    })
+    await statuses(await start({ node, rule: 'api' }), 1, FORWARDED)
+    const metrics = await fetch(`${await node.listen('127.0.0.1:0')}/metrics`)
+    expect(await metrics.text()).toMatch(/^rate_limiter_untrusted_proxy_requests_total 1$/m)
+    expect(await warnings.read()).toHaveLength(1)
   })
 
   test('warns once if the app trusts every address, and ignores the allow list', async () => {
