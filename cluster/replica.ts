@@ -292,6 +292,11 @@ export class Replica {
     return !needsLink || this.membership.isLinked(from)
   }
 
+  /** See `AntiEntropy.onTablesAdded`. */
+  onTablesAdded(nowMs: number): void {
+    this.#parts.antiEntropy.onTablesAdded(nowMs)
+  }
+
   #linkedRingMembers(): NodeId[] {
     return this.membership.linkedPeers().filter((peer) => this.membership.placement.has(peer))
   }

@@ -175,6 +175,14 @@ export class AntiEntropy {
     this.#compareWith(peer, Number.POSITIVE_INFINITY, nowMs)
   }
 
+  /** This node has got further tables. If it is joining, its digests have not asked for them. */
+  onTablesAdded(nowMs: number): void {
+    if (this.#membership.self.state !== 'joining') return
+    const peers = new Set([...this.#syncingPeers, ...this.#answeredPeers])
+    this.#answeredPeers.clear()
+    for (const peer of peers) this.startSync(peer, nowMs)
+  }
+
   /** Compares with all replicas from the next tick on, because some of them may lack counts. */
   compareWithAllSoon(): void {
     this.#mustCompareAll = true

@@ -54,7 +54,10 @@ export class PreviousRelease {
     const isPresent = this.#old.size + this.#witnesses.size > 0
     if (isPresent === this.#isPresent) return
     this.#isPresent = isPresent
-    if (this.#book.definitions.some(differs)) this.changeRules(this.#book)
+    if (!this.#book.definitions.some(differs)) return
+    this.changeRules(this.#book)
+    // Peers with the same version of the rules send a joiner only the counters that it names.
+    this.#driver.core.replica.onTablesAdded(this.#driver.timeMs())
   }
 }
 

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test, vi } from 'vitest'
+import { LimitEditor } from '../../src/control/managed/limit-editor.ts'
 import { MemoryCluster } from '../support/in-process/memory-cluster.ts'
 
 // A key gets another counter, and no running node sees the change.
@@ -89,6 +90,42 @@ test('a node without a copy of the key finds its use among 18 nodes', async () =
   await cluster.reload(tiered(RAISED))
   await cluster.pause(3_000)
   expect(await take(cluster, 10, 7)).toEqual([20])
+})
+
+describe('10 nodes without disks, and a key with limits that were set at run time', () => {
+  const keys = Array.from({ length: 60 }, (_, at) => `key-${at}`)
+  async function takeAll(cluster: MemoryCluster, cost: number): Promise<number[]> {
+    const left = new Set<number>()
+    for (const [at, key] of keys.entries())
+      left.add((await cluster.check(checkOf(cluster, key, cost), at % 10)).remaining)
+    await cluster.pause(GOSSIP_MS)
+    return [...left]
+  }
+  async function use(cluster: MemoryCluster): Promise<void> {
+    const editor = new LimitEditor(cluster.node().control.limits)
+    await cluster.until(editor.set({ rule: 'api', key: 'key-0', limits: MONTHLY }, { author: '' }))
+    await cluster.pause(GOSSIP_MS)
+    await takeAll(cluster, 9)
+  }
+
+  test('keep all use while a rolling restart adds tiers', { timeout: 300_000 }, async () => {
+    const cluster = await MemoryCluster.start(10, plain(MONTHLY))
+    await use(cluster)
+    await cluster.reload(tiered(MONTHLY), [])
+    await rollAll(cluster)
+    expect(await takeAll(cluster, 0)).toEqual([91])
+  })
+
+  test('keep all use in an upgrade and its rollback', { timeout: 300_000 }, async () => {
+    const cluster = await MemoryCluster.start(10, tiered(MONTHLY, { tiers_count: undefined }))
+    const rollTo = (release: string) => rollAll(Object.assign(cluster, { release }))
+    await rollTo('0.8.0')
+    await use(cluster)
+    await rollTo('0.9.0')
+    expect(await takeAll(cluster, 1)).toEqual([90])
+    await rollTo('0.8.0')
+    expect(await takeAll(cluster, 0)).toEqual([90])
+  })
 })
 
 test('use is carried into a tier whose name is too long for further tables', async () => {

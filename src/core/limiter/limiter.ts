@@ -409,7 +409,9 @@ export class Limiter {
     const names = new Set(blocks.map(({ rule }) => rule))
     const equal = new Set([...names].filter((name) => hasEqualTable(blocks, name, this.#findStore)))
     // The joiner cannot name the rules that it lacks. Exactly one of its messages names the table of slots.
-    const mayLack = ({ isIdle }: Rule) => names.has(SLOTS_RULE.name) && (isIdle || hasOtherRules)
+    // A rule that accepts limits may exist only for keys whose limits the joiner has not received yet.
+    const mayLack = ({ isIdle, acceptsLimits }: Rule) =>
+      names.has(SLOTS_RULE.name) && (isIdle || acceptsLimits || hasOtherRules)
     const others = [...this.#rules]
       .filter(([name, { own }]) => names.has(name) || mayLack(own.rule))
       .flatMap(([, tables]) => tables.tablesBesides(equal))
