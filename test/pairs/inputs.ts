@@ -35,6 +35,7 @@ export const RULES_FILE: Meanings = {
   match: 'selection',
   'match.method': 'selection',
   'match.path': 'selection',
+  'match.except_path': 'selection',
   'match.host': 'selection',
   'match.ip': 'selection',
   'match.domain': 'envoy_budgets',

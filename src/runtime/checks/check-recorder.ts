@@ -82,7 +82,9 @@ export class CheckRecorder {
     if (result.code === 'overloaded') return 'none'
     if (!isJoint(input))
       return this.#counters.countRejection('rule' in input ? input.rule : undefined)
-    const unknown = input.all.find(({ rule }) => !this.#counters.rules.has(rule))
+    // A program without types can pass any steps.
+    const steps = Array.isArray(input.all) ? input.all : []
+    const unknown = steps.find((step) => !this.#counters.rules.has(step?.rule))
     return this.#counters.countRejection(unknown?.rule)
   }
 

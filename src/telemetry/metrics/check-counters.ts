@@ -215,7 +215,7 @@ export class CheckCounters {
     if (counters !== undefined) counters.rejections++
     else {
       this.unknownRuleChecks++
-      if (rule !== undefined) this.unknownRules.count(rule)
+      if (typeof rule === 'string') this.unknownRules.count(rule)
     }
     return 'none'
   }
