@@ -245,7 +245,7 @@ for (const onFailure of ['open', 'closed'] as const) {
     const log = player.watchLog()
     const lines = () => log().filter((line) => line.includes('Weir '))
     const isDecided = async () => (await player.check(checkOf(key))).failure === undefined
-    await player.check({ rule: 'none', key })
+    expect(await player.check({ rule: 'three', key, cost: 4 })).toEqual({ error: 'invalid_cost' })
     expect(await isDecided()).toBe(true)
     proxy.behaviour = { status: 502 }
     for (let call = 0; call < 8; call++) expect(await isDecided()).toBe(false)
