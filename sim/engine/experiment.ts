@@ -44,7 +44,7 @@ export interface Experiment extends Omit<SimulationOptions, 'recordsAnswers'> {
 }
 
 export const POLICIES: readonly OnPartition[] = ['share', 'open', 'closed', 'fair']
-/** The policy of a simulated rule that names none. It has the tightest bounds, so the oracles notice most. */
+/** The policy of an experiment's rule that names none. It has the tightest bounds, so the oracles notice most. */
 export const TIGHTEST_POLICY = 'share' satisfies OnPartition
 
 /** After this time all nodes of a new cluster have joined and hold the same state. */

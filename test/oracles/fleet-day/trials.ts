@@ -6,6 +6,7 @@ const QUOTA = 10
 export const TRIAL: Rule = {
   name: 'trial',
   limits: [{ rate: { count: QUOTA, periodMs: 30 * 86_400_000 }, burst: QUOTA }],
+  onPartition: 'share',
 }
 /** A new key begins after so many times the span of one key's checks. */
 const SPANS = 4

@@ -133,7 +133,8 @@ describe('a check that asks for its usage', () => {
 
 describe('in a split', () => {
   async function split(limits: object[], cost: number) {
-    const cluster = await MemoryCluster.start(3, rulesOf({ name: 'api', limits }))
+    const rule = { name: 'api', limits, on_partition: 'share' }
+    const cluster = await MemoryCluster.start(3, rulesOf(rule))
     const check = { rule: 'api', key: cluster.keyOf('api', 0), usage: true }
     await cluster.until(cluster.node().checks.adjust('penalise', { ...check, cost }))
     await cluster.pause(200_000)

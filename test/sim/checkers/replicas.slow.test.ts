@@ -151,5 +151,5 @@ test('limits that change places without their counts are a violation (9)', () =>
   ) {
     this.changeLimits(inOrder(this.limits, order))
   })
-  expect(firstViolation('9-2368', monotonicCounts)).toMatch(/holds 1 .* after 3/)
+  expect(firstViolation('9-2368', monotonicCounts)).toMatch(/holds 0 .* after 3/)
 })

@@ -64,7 +64,7 @@ describe('a random experiment', () => {
       kinds(({ faults }) => faults.flatMap((f) => (f.type === 'byzantine' ? f.lie : []))),
     ).toBe(3)
     expect(kinds(({ workload }) => workload.map((flow) => flow.arrivals.type))).toBe(4)
-    expect(kinds(({ rules }) => rules.map(({ onPartition = 'none' }) => onPartition))).toBe(5)
+    expect(kinds(({ rules }) => rules.map(({ onPartition = 'none' }) => onPartition))).toBe(4)
     expect(kinds(({ rules }) => rules.map(({ leases = false }) => `${leases}`))).toBe(2)
     expect(kinds(({ network }) => Object.keys(network ?? {}))).toBe(5)
     const algorithms = kinds(({ rules }) =>

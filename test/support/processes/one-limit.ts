@@ -29,8 +29,6 @@ export interface InstalledNode {
 interface Answer {
   readonly allowed: boolean
   readonly owner: string
-  /** The part of the limit that the nodes may admit. */
-  readonly weight: number
 }
 
 /** Fails unless the nodes are one cluster with one limit, before and after one of them is killed. */
@@ -45,14 +43,6 @@ export async function expectOneLimit(nodes: readonly InstalledNode[]): Promise<v
   expect(others).toHaveLength(nodes.length - 1)
   expect(await admitted(others, 'alice')).toBe(0)
   await within(JOIN_MS, () => agree(others), 200)
-  // A host that has disappeared may only be cut off. So for 10 s the others admit no more than a share.
-  const hasWholeLimit = async (node: InstalledNode) =>
-    (await check(node, ['bob'], 0))[0]?.weight === 1
-  await within(
-    JOIN_MS,
-    async () => (await Promise.all(others.map(hasWholeLimit))).every(Boolean),
-    200,
-  )
   expect(await admitted(others, 'bob')).toBe(LIMIT)
 }
 

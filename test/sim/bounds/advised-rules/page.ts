@@ -12,7 +12,7 @@ export const PAGE = readFileSync(
 
 /** Each table follows the text that names its rule. */
 const RULES: readonly (readonly [Rule, string])[] = [
-  [RECOMMENDED, '`rate: 100/m`, `overshoot: 25%`, `on_partition: fair`'],
+  [RECOMMENDED, '`rate: 100/m`, `overshoot: 25%`'],
   [LOGINS, '`rate: 5/h`, `on_partition: share`'],
 ]
 
