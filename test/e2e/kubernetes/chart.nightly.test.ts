@@ -247,14 +247,15 @@ describeBeforeRelease('nodes', LONG, () => {
     const matchFields = [{ key: 'metadata.name', operator: 'In', values: [first.name] }]
     const preferred = [{ weight: 1, preference: { matchFields } }]
     const nodeAffinity = { preferredDuringSchedulingIgnoredDuringExecution: preferred }
-    await release.upgrade(`${RULES}pod: ${JSON.stringify({ affinity: { nodeAffinity } })}`)
+    const rules = `${RULES}  defaults: { on_partition: share }\n`
+    await release.upgrade(`${rules}pod: ${JSON.stringify({ affinity: { nodeAffinity } })}`)
     const pods = await release.pods()
     expect(new Set(pods.map(({ machine }) => machine)).size).toBe(3)
     const { name = '', url = '' } = pods.find(({ machine }) => machine === first.name) ?? {}
     const check = () => release.check(url)
     try {
       await third.setLink('down')
-      await expect.poll(check, SLOWLY).toMatchObject({ consistency: 'partitioned', weight: 1 })
+      await expect.poll(check, SLOWLY).toMatchObject({ weight: expect.closeTo(2 / 3) })
       await second.setLink('down')
       await expect.poll(check, SLOWLY).toMatchObject({ weight: expect.closeTo(1 / 3) })
       // In the page, the first pod survives.
