@@ -111,7 +111,8 @@ class RateLimitMiddleware:
             return await self.app(scope, receive, send)
         if isinstance(taken, Denial):
             return await self._deny(send, origin, taken)
-        answer = scope["weir.answer"] = taken.answer
+        answer = taken.answer
+        scope["weir.answer"] = answer
         if denial := self._guard.judge(answer):
             return await self._deny(send, origin, denial)
 

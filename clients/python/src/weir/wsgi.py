@@ -74,7 +74,8 @@ class RateLimitMiddleware:
             return self.app(environ, start_response)
         if isinstance(taken, Denial):
             return self._deny(start_response, origin, taken)
-        answer = environ["weir.answer"] = taken.answer
+        answer = taken.answer
+        environ["weir.answer"] = answer
         if denial := self._guard.judge(answer):
             return self._deny(start_response, origin, denial)
 
