@@ -122,8 +122,10 @@ export class HeardRefusals {
     return Math.ceil(heard.recoveryMs - nowMs)
   }
 
+  /** Runs three times for each check. An id is no small integer, so even an empty map takes long to search. */
   #get(id: number): KeyAtLimit | undefined {
-    return this.#recent.get(id) ?? this.#older.get(id)
+    const recent = this.#recent.size > 0 ? this.#recent.get(id) : undefined
+    return recent ?? (this.#older.size > 0 ? this.#older.get(id) : undefined)
   }
 }
 
