@@ -27,8 +27,8 @@ func (h *limitedHandler) servePreflight(w http.ResponseWriter, r *http.Request, 
 	var asked, counted []Check
 	for _, check := range request.Checks {
 		key, _ := keyOf(r, check)
-		// If the key needs credentials, so do the descriptors and limits, and a preflight has none.
-		hasKnownLimit := key == address || len(check.Descriptors) == 0 && len(check.Limits) == 0
+		// A preflight without its key lacks the credentials, on which descriptors and limits depend, too.
+		hasKnownLimit := key != "" || len(check.Descriptors) == 0 && len(check.Limits) == 0
 		own, prefix := check, preflightPrefix
 		if check.Key = key; key == "" {
 			check, prefix = Check{Rule: check.Rule, Key: address}, keylessPrefix

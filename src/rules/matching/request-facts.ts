@@ -62,12 +62,14 @@ export function factsFromDescriptors(
 
 /**
  * Whether a browser asks if it may send the actual request (CORS). It never adds an API key or a
- * cookie to this question.
+ * cookie to this question, nor a body.
  */
 export function isPreflight({ method, header }: Pick<RequestFacts, 'method' | 'header'>): boolean {
   return (
     canonicalMethod(method ?? '') === 'OPTIONS' &&
     header('origin') !== undefined &&
-    header('access-control-request-method') !== undefined
+    header('access-control-request-method') !== undefined &&
+    !Number(header('content-length')) &&
+    !header('transfer-encoding')
   )
 }

@@ -1,5 +1,6 @@
 import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
+import { isPreflight as isCorsPreflight } from '../../rules/matching/request-facts.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import { addressKey, descriptorTexts, fittingKey, keyText } from '../client/keys.ts'
@@ -24,7 +25,6 @@ import {
 } from '../guard/limiter-result.ts'
 import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 import {
-  isBrowserPreflight,
   Preflights,
   preflightAnswer,
   refusesPreflight,
@@ -119,7 +119,7 @@ class FetchGuard {
     const count = context.count ?? this.#options.count ?? 'all'
     assertValue('rateLimit', 'count', count, GUARD_OPTIONS.count)
     const header = (name: string) => request.headers.get(name) ?? undefined
-    const isCors = isBrowserPreflight({ method: request.method, header })
+    const isCors = isCorsPreflight({ method: request.method, header })
     const isReturning = !isCors && this.#preflights.haveCounted && request.headers.has('origin')
     const handlerOf = (...steps: Check[]): Handler => {
       if (!isReturning) return next

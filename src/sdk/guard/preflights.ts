@@ -1,15 +1,8 @@
-import { isPreflight } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { WarningLog } from '../client/warning-log.ts'
 import type { Adjust, LimitAnswer } from './limiter-result.ts'
 import { reportRejection } from './reports.ts'
-
-/** A browser sends no body with a preflight, so a request that has one counts like any other. */
-export function isBrowserPreflight(request: Parameters<typeof isPreflight>[0]): boolean {
-  const { header } = request
-  return isPreflight(request) && !Number(header('content-length')) && !header('transfer-encoding')
-}
 
 /** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
 export async function unlessItFails<Value>(
@@ -99,13 +92,16 @@ export class Preflights {
   ): Promise<PreflightStep> {
     const { rule, cost, descriptors, limits } = options
     // The plan of a key follows from credentials, and the free plan must not refuse those who pay.
-    const hasPlans =
-      options.key !== undefined && (descriptors !== undefined || typeof limits === 'function')
-    const key = given ?? (hasPlans ? undefined : address)
+    const hasOwnKey = given !== undefined && given !== address
+    const lacksPlan =
+      !hasOwnKey &&
+      options.key !== undefined &&
+      (descriptors !== undefined || typeof limits === 'function')
+    const key = given ?? (lacksPlan ? undefined : address)
     const probe = key === undefined ? undefined : await unlessItFails(() => build(key))
     if (probe === undefined)
       return { probe: { rule, key: given ?? address ?? 'preflight', cost: 0 } }
-    if (hasPlans) return { probe }
+    if (lacksPlan) return { probe }
     const prefix = given === undefined ? KEYLESS : KEYED
     const count = () => {
       const step = { ...probe, cost: typeof cost === 'function' ? 1 : (cost as Step['cost']) }

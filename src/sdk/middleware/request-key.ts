@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { CLIENT_PREFIX, canonicalAddress } from '../../rules/matching/ip-address.ts'
+import { isPreflight } from '../../rules/matching/request-facts.ts'
 import { fittingKey, keyText } from '../client/keys.ts'
-import { isBrowserPreflight } from '../guard/preflights.ts'
 import type { AddressedRequest } from './proxy-trust.ts'
 
 /**
@@ -42,9 +42,9 @@ function isOwnAddress(key: unknown, { ip, socket }: AddressedRequest): boolean {
   return key === (ip ?? socket?.remoteAddress)
 }
 
-/** See `isBrowserPreflight`. */
+/** See `isPreflight`. */
 export function isPreflightRequest({ method, headers }: Partial<IncomingMessage>): boolean {
   if (headers?.origin === undefined) return false
   const header = (name: string) => headers[name]?.toString()
-  return isBrowserPreflight({ method, header })
+  return isPreflight({ method, header })
 }

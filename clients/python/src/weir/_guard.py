@@ -127,7 +127,8 @@ class Guard:
                     self._report_proxy(address, header)
                 key = network if network and key == address else key
                 arguments = self._arguments(key, cost, limits, descriptors)
-                return Check(arguments, network, has_origin, is_preflight, True, self._knows_limit)
+                is_known = self._knows_limit or key != network
+                return Check(arguments, network, has_origin, is_preflight, True, is_known)
         except Exception:
             # Functions may rely on credentials or a body, which no preflight has.
             if not is_preflight:

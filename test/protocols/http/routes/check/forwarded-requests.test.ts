@@ -206,6 +206,11 @@ describe('a CORS preflight', () => {
     expect(await countsOf(rule, [{ ...preflight, 'x-api-key': 'a' }])).toEqual({ a: 1 })
   })
 
+  test('has no body', async () => {
+    const withBody = { ...preflight, 'transfer-encoding': 'chunked' }
+    expect(await countsOf({ key: '{header.x-api-key}' }, [withBody])).toEqual({ key_missing: 400 })
+  })
+
   test.each([['origin'], ['access-control-request-method']])(
     'has a header %s: any other request without the key is refused',
     async (missing) => {
