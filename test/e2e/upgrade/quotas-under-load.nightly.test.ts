@@ -181,7 +181,10 @@ async function expectOneQuotaEach(title: string, cluster: MixedCluster, customer
   )
   expect(failures).toEqual([])
   for (const [kind, all] of admitted) {
-    expect(Math.max(...all), `${kind} ${all}; degraded: ${JSON.stringify(degraded)}`).toBe(QUOTA)
+    const most = Math.max(...all)
+    expect(most, `${kind} ${all}; degraded: ${JSON.stringify(degraded)}`).toBeLessThanOrEqual(QUOTA)
+    // "Pro" has the larger quota only while all nodes are new, which may end before it is used up.
+    expect(most, kind).toBeGreaterThan(kind === 'tier "Pro"' ? QUOTA / 2 : QUOTA - 1)
     expect(all.length, kind).toBeGreaterThan(2)
   }
   expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
