@@ -3,8 +3,8 @@ import type { EntryStore } from '../store/entry-store.ts'
 import { isKeyEntry, type KeyedRule, parseEntry, type Target, targetOf } from './limit-entry.ts'
 import type { LimitIds } from './limit-ids.ts'
 
-/** An entry whose key may be an IPv6 address or a path. */
-const MAY_HAVE_SPELLINGS = /"key":"(?:[\da-f[]*:[\da-f]*:|[^"]*\/)/i
+/** An entry whose key may contain an IPv6 address or a path. */
+const MAY_HAVE_SPELLINGS = /"key":"[^"]*?(?:\/|(?::|%3A)[\da-f]{0,4}(?::|%3A))/i
 
 /**
  * Finds the entry of a key. Limits are stored under the id of the address or path that the operator has

@@ -11,7 +11,13 @@ import {
   type RuleDefinition,
   type RulesDefinition,
 } from '../definition.ts'
-import { canonicalKey, countedKey, type Expansion, expandKey } from '../matching/key-template.ts'
+import {
+  canonicalKey,
+  countedKey,
+  type Expansion,
+  expandKey,
+  hasSeveralParts,
+} from '../matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from '../matching/request-facts.ts'
 import {
   findMismatch,
@@ -389,7 +395,7 @@ function distinct(found: readonly RuleResolution[]): readonly RuleResolution[] {
 function isSimple({ rule, tiers, overrides, runTimeKeys, grants, canaries }: CountedRule): boolean {
   if ((overrides ?? runTimeKeys ?? grants ?? canaries) !== undefined) return false
   if (hasDenyActions(rule) || (rule.regionLimits ?? rule.billingDay) !== undefined) return false
-  if (rule.adapt !== undefined && rule.priority === 'low') return false
+  if ((rule.adapt !== undefined && rule.priority === 'low') || hasSeveralParts(rule)) return false
   return rule.mode === 'enforce' && tiers.get(NO_TIER)?.counter === rule.name
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { isIP } from 'node:net'
-import { hasRawBytes } from '../../base/byte-text.ts'
+import { decodePercent, hasRawBytes } from '../../base/byte-text.ts'
 import { quote } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
@@ -197,40 +197,63 @@ export function expandKey(
   return { type: 'key', key, exactKey: encodeKey(expansion.exactKey, isFallback) }
 }
 
-/** Whether `countedKey` may differ from the key. Fast enough for each check. */
+/** Whether `countedKey` may differ from the key, unless the rule `hasSeveralParts`. Fast enough for each check. */
 export function mayHaveSpellings(key: unknown): boolean {
   return typeof key === 'string' && (key.startsWith('/') || VISITOR_IPV6.test(key))
 }
 
+export function hasSeveralParts({ key }: KeyForm): boolean {
+  return key !== undefined && key.parts.length > 1
+}
+
 /**
  * The key under which a rule counts one that a check names. It differs only for an IPv6 address, and for a
- * path if the rule counts by paths.
+ * path if the rule counts by paths, also as a part of the key.
  */
 export function countedKey(rule: KeyForm, key: string): string {
-  if (!mayHaveSpellings(key) || rule.hasExactKeys) return key
-  const variable = onlyVariable(rule)
-  if (variable?.type === 'host') return key
-  if (variable?.type === 'path' && key.startsWith('/')) return countedValue(variable, key)
-  return visitorKey(key, variable && 'prefix' in variable ? variable.prefix : undefined)
+  if (rule.hasExactKeys) return key
+  const counted = countedText(onlyVariable(rule), key)
+  return counted === key && hasSeveralParts(rule) ? withCountedParts(rule, key) : counted
+}
+
+function countedText(variable: Variable | undefined, text: string): string {
+  if (!mayHaveSpellings(text) || variable?.type === 'host') return text
+  if (variable?.type === 'path' && text.startsWith('/')) return countedValue(variable, text)
+  return visitorKey(text, variable && 'prefix' in variable ? variable.prefix : undefined)
+}
+
+/** `GET:/reports` for `GET:/Reports/`. A key that does not fit the template stays as it is. */
+function withCountedParts({ key: template }: KeyForm, key: string): string {
+  const parts = template?.parts ?? []
+  let [counted, at] = ['', 0]
+  for (const [index, part] of parts.entries()) {
+    if (typeof part === 'string') {
+      if (!key.startsWith(part, at)) return key
+      counted += part
+      at += part.length
+      continue
+    }
+    const next = (parts[index + 1] ?? '') as string
+    const isEscaped = index + 2 < parts.length
+    const end = isEscaped ? key.indexOf(next, at) : key.length - next.length
+    if (end < at) return key
+    const written = key.slice(at, end)
+    const value = isEscaped ? decodePercent(written) : written
+    const text = countedText(part, value)
+    if (text === value) counted += written
+    else counted += isEscaped ? escapeSeparator(text, next) : text
+    at = end
+  }
+  return counted
 }
 
 /** The key as requests have it, for one that an operator writes: `Shop.Example` is `shop.example`. */
 export function canonicalKey(rule: KeyForm, key: string): string {
   const variable = onlyVariable(rule)
   const counted = countedKey(rule, key)
-  if (variable === undefined) return withCountedPath(rule, counted)
-  const exact = exactValue(variable, counted)
-  if (exact === undefined) return counted
+  const exact = variable && exactValue(variable, counted)
+  if (variable === undefined || exact === undefined) return counted
   return rule.hasExactKeys ? exact : countedValue(variable, exact)
-}
-
-/** `GET:/reports` for `GET:/Reports/`, if the template ends with a loose path. */
-function withCountedPath({ key: template }: KeyForm, key: string): string {
-  const [before, last] = template?.parts.slice(-2) ?? []
-  if (typeof before !== 'string' || typeof last !== 'object' || last.type !== 'path') return key
-  const at = key.indexOf(`${before}/`)
-  const start = at + before.length
-  return at < 0 ? key : key.slice(0, start) + countedValue(last, key.slice(start))
 }
 
 /** The same without the grouping of addresses and paths. */

@@ -174,6 +174,29 @@ test('a path is reset in any spelling', async () => {
   ])
 })
 
+describe.for([
+  ['{descriptor.user}:{ip}', 'ann:2001:db8::8'],
+  ['{ip}:{descriptor.user}', '2001%3Adb8%3A%3A8:ann'],
+  ['{descriptor.user}:{ip/24,48}', 'ann:2001:db8::8'],
+  ['{descriptor.user}:{path}', 'ann:/Reports'],
+  ['from {ip} to {path}.', 'from 2001:db8::8 to /Reports.'],
+] as const)('under %s, the key %s stands for its visitor and path', ([template, key]) => {
+  const facts = { ip: '2001:db8::9', path: '/REPORTS/', descriptors: { user: 'ann' } }
+
+  test('in a check and a reset', async () => {
+    const node = nodeWith({ key: template })
+    expect([ask(node, facts).remaining, name(node, key).remaining]).toEqual([4, 3])
+    await node.adjust('reset', { rule: 'r', key, cost: 0 })
+    expect(ask(node, facts).remaining).toBe(4)
+  })
+
+  test('in a block', async () => {
+    const node = nodeWith({ key: template })
+    await new LimitEditor(memoryLimits(node)).set({ rule: 'r', key, limits: BLOCK }, ABOUT)
+    expect(ask(node, facts).reason).toBe('blocked')
+  })
+})
+
 test.for([
   ['192.0.2.3', '192.0.2.3/32'],
   ['192.0.2.3/32', '192.0.2.3'],
