@@ -99,13 +99,13 @@ export function countZeroQuota(matched: Matched): Matched {
 }
 
 /** Whether the key can have usage under a quota of 0. */
-function hasHadGrants({ grants }: CountedRule, { key, zeroQuota }: Matched): boolean {
-  return zeroQuota !== undefined && grants !== undefined && grants.list(key).length > 0
+function hasHadGrants({ grants }: CountedRule, { key, exactKey, zeroQuota }: Matched): boolean {
+  return zeroQuota !== undefined && grants !== undefined && grants.list(key, exactKey).length > 0
 }
 
 function addGrants({ grants, counters }: CountedRule, matched: Matched, nowMs: number): void {
-  const { key, counter, billingDay, limits: ownLimits, zeroQuota } = matched
-  const tokens = grants?.find(key, nowMs)
+  const { key, exactKey, counter, billingDay, limits: ownLimits, zeroQuota } = matched
+  const tokens = grants?.find(key, nowMs, exactKey)
   if (tokens !== undefined && zeroQuota !== undefined) {
     // No billing day, so no grant needs a confirmation: if that failed, the check would have a limit of 0.
     const plan = { ...zeroQuota, ownLimits: undefined, billingDay: undefined }

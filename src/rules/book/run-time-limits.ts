@@ -70,10 +70,10 @@ export interface KeyLimit {
 
 /** The grants of the keys of one rule. */
 export interface KeyGrants {
-  /** `key`: as a request has it. Returns undefined for most keys. */
-  find(key: string, nowMs: number): GrantedTokens | undefined
+  /** `key` and `exactKey`: see `Matched`. Returns undefined for most keys. */
+  find(key: string, nowMs: number, exactKey?: string): GrantedTokens | undefined
   /** All grants of the key, also those that have ended. */
-  list(key: string): readonly TimedGrant[]
+  list(key: string, exactKey?: string): readonly TimedGrant[]
 }
 
 /** The sum of the grants of a key. */

@@ -341,6 +341,22 @@ describe('a quota is also counted under the exact spelling', () => {
     expect(admitted(NETWORK.map(() => ask(node, { ip: key })))).toBe(13)
   })
 
+  test('and a grant that is stored as the hash of one address adds to those of its visitor', async () => {
+    const node = nodeWith(MONTHLY)
+    const limits = Object.assign(memoryLimits(node), { hashesKeys: true })
+    const id = LIMIT_IDS.exactIdOf({ kind: 'key', name: 'r', key }, limits.rule('r')) as string
+    const grant = { id: 'old', rule: 'r', key_hash: LIMIT_IDS.hashOf(id), amount: 3, per: 'month' }
+    const value = JSON.stringify({ grant: { ...grant, expires: '1970-02-01T00:00:00.000Z' } })
+    await limits.store.write([{ id, value }], ABOUT)
+    await limits.settled()
+    expect(ask(node, { ip: key }).limit).toBe(13)
+    await new GrantEditor(limits, node.driver).grant(
+      { rule: 'r', key, id: 'new', amount: 5 },
+      ABOUT,
+    )
+    expect(ask(node, { ip: key }).limit).toBe(18)
+  })
+
   test('and Envoy refunds both, and gets its quota from both', async () => {
     const match = { domain: 'shop', descriptor: { remote_address: '*' } }
     const node = nodeWith({ ...MONTHLY, match, key: '{descriptor.remote_address}' })

@@ -7,6 +7,8 @@ import type { KeyedRule } from '../limit-entry.ts'
 import type { LimitIds } from '../limit-ids.ts'
 import { type Grant, plainKey, targetOfGrant } from './grant.ts'
 
+type Ids = Pick<LimitIds, 'idOf' | 'exactIdOf'>
+
 export interface IndexedGrant extends TimedGrant {
   readonly entryId: string
   readonly grant: Grant
@@ -20,10 +22,10 @@ export class GrantIndex {
   readonly all = new Map<string, IndexedGrant>()
   /** The rules that have had grants. */
   readonly rules = new Map<string, GrantsOfRule>()
-  readonly #ids: Pick<LimitIds, 'idOf'>
+  readonly #ids: Ids
   readonly #ruleNamed: (name: string) => KeyedRule
 
-  constructor(ids: Pick<LimitIds, 'idOf'>, ruleNamed: (name: string) => KeyedRule) {
+  constructor(ids: Ids, ruleNamed: (name: string) => KeyedRule) {
     this.#ids = ids
     this.#ruleNamed = ruleNamed
   }
@@ -70,28 +72,28 @@ interface Sum {
 
 class GrantsOfRule implements KeyGrants {
   readonly #rule: KeyedRule
-  readonly #ids: Pick<LimitIds, 'idOf'>
+  readonly #ids: Ids
   readonly #byId = new Map<string, GrantsOfKey>()
   /** While all grants have the text of their key, a check needs no hash. */
   readonly #byText = new Map<string, GrantsOfKey>()
   #hashedCount = 0
   #lastExpiryMs = 0
 
-  constructor(rule: KeyedRule, ids: Pick<LimitIds, 'idOf'>) {
+  constructor(rule: KeyedRule, ids: Ids) {
     this.#rule = rule
     this.#ids = ids
   }
 
-  find(key: string, nowMs: number): GrantedTokens | undefined {
-    const ofKey = nowMs < this.#lastExpiryMs ? this.#ofKey(key) : undefined
+  find(key: string, nowMs: number, exactKey?: string): GrantedTokens | undefined {
+    const ofKey = nowMs < this.#lastExpiryMs ? this.#ofRequest(key, exactKey) : undefined
     if (ofKey === undefined) return undefined
     if (ofKey.sum === undefined || nowMs < ofKey.sum.fromMs || nowMs >= ofKey.sum.untilMs)
       ofKey.sum = sumAt(ofKey.grants, nowMs)
     return ofKey.sum.tokens
   }
 
-  list(key: string): readonly IndexedGrant[] {
-    return this.#ofKey(key)?.grants ?? []
+  list(key: string, exactKey?: string): readonly IndexedGrant[] {
+    return this.#ofRequest(key, exactKey)?.grants ?? []
   }
 
   add(indexed: IndexedGrant): void {
@@ -116,6 +118,16 @@ class GrantsOfRule implements KeyGrants {
     if (grant.key === undefined) this.#hashedCount -= 1
     else if (ofKey.grants.every((other) => other.grant.key === undefined))
       this.#byText.delete(this.#textOf(grant.key))
+  }
+
+  /** A grant of the previous release may have only the hash of one spelling. It applies to that one. */
+  #ofRequest(key: string, exactKey: string | undefined): GrantsOfKey | undefined {
+    const ofKey = this.#ofKey(key)
+    if (exactKey === undefined || this.#hashedCount === 0) return ofKey
+    const target = targetOfGrant({ rule: this.#rule.name, key: exactKey })
+    const spelled = this.#byId.get(this.#ids.exactIdOf(target, this.#rule) ?? '')
+    if (ofKey === undefined || spelled === undefined) return ofKey ?? spelled
+    return { grants: [...ofKey.grants, ...spelled.grants], sum: undefined }
   }
 
   #ofKey(key: string): GrantsOfKey | undefined {
