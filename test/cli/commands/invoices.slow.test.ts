@@ -59,6 +59,12 @@ test('reads bare keys, invoices each once, and writes no formula', async () => {
   })
 })
 
+test('notices two addresses of one visitor', async () => {
+  expect((await invoices('2001:db8::8\n2001:db8::9\n', ...FOR_ALL)).errors).toBe(
+    'line 2: warning: "2001:db8::/64" is also in line 1: do not invoice the same use twice',
+  )
+})
+
 test('writes more customers than fit into one request to a file', async () => {
   const keys = Array.from({ length: 1_500 }, (_, at) => `c${at}`)
   const rows = keys.map((key, at) => `${key},${at < 300 ? 'x'.repeat(1_500) : ''}`)

@@ -13,6 +13,7 @@ import {
   readLines,
 } from '../../../control/managed/files/record-reader.ts'
 import type { LimitsInput } from '../../../rules/limits-input.ts'
+import { visitorKey } from '../../../rules/matching/ip-address.ts'
 import { parseLimits } from '../../command-options.ts'
 
 const CUSTOMERS_MAX = 1_000_000
@@ -61,13 +62,15 @@ export async function readCustomers(
     const customer = readCustomer(cells, heading, line)
     const { key, descriptors, limits } = customer
     const id = JSON.stringify([key, descriptors, limits])
-    const first = firstLines.get(key)
-    if (first === undefined) firstLines.set(key, line)
+    // Addresses of one visitor show the same use, unless the rule counts single ones.
+    const visitor = visitorKey(key)
+    const first = firstLines.get(visitor)
+    if (first === undefined) firstLines.set(visitor, line)
     else {
       const result = customers.has(id)
         ? 'this row is left out'
         : 'do not invoice the same use twice'
-      warn(`line ${line}: warning: ${quote(key)} is also in line ${first}: ${result}`)
+      warn(`line ${line}: warning: ${quote(visitor)} is also in line ${first}: ${result}`)
     }
     if (!customers.has(id)) customers.set(id, customer)
     if (customers.size > CUSTOMERS_MAX)
