@@ -276,14 +276,11 @@ rules:
 
   it('prints suggestions, also with --strict', async () => {
     const path = write(
-      'by-ip.yaml',
-      'version: 1\nrules: [{ name: a, key: "{ip}", limits: [{ rate: 1/s }] }]\n',
+      'hourly.yaml',
+      'version: 1\nrules: [{ name: a, overshoot: 25%, limits: [{ rate: 100/h }] }]\n',
     )
     expect(await weir('rules', 'check', '--strict', path)).toBe('ok')
-    expect(terminal.errors).toEqual([
-      expect.stringContaining(' suggestion: {ip} counts each'),
-      expect.stringContaining(' suggestion: without on_partition'),
-    ])
+    expect(terminal.errors).toEqual([expect.stringContaining(' suggestion: above 8 nodes')])
   })
 
   it('prints every error of an invalid file', async () => {

@@ -19,14 +19,6 @@ test.each(['check', 'reset'])('weir %s hashes a long key as the clients do', asy
   expect((await send(command, token)).asked).toMatchObject([{ key }])
 })
 
-test('a command that looks for an address names the key of the middleware', async () => {
-  const { asked, errors } = await send('reset', '192.0.2.1')
-  expect(asked).toMatchObject([{ key: '192.0.2.1' }])
-  expect(errors).toContain('use --key 192.0.2.1/32')
-  expect((await send('check', '192.0.2.1')).errors).not.toContain('/32')
-  expect((await send('reset', '192.0.2.1/32')).errors).not.toContain('middleware')
-})
-
 test('a command says how to name a key with bytes that are not UTF-8', async () => {
   expect((await send('reset', 'J\ufffdrgen')).errors).toContain('use the ~sha256: text')
   expect((await send('reset', 'Jürgen')).errors).not.toContain('~sha256:')

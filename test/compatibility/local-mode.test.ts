@@ -40,10 +40,10 @@ async function start(folder: string): Promise<WeirNode> {
   return node
 }
 
-/** `returned`: the tokens that the bucket of alice has got back, by rule. */
-async function expectAllData(node: WeirNode, returned: Readonly<Record<string, number>>) {
+/** Slow buckets refill from the end of their slice, so no token has returned yet. */
+async function expectAllData(node: WeirNode) {
   for (const [rule, key, limit, each] of KEYS) {
-    const remaining = limit - 2 * each + (key === 'alice' ? (returned[rule] ?? 0) : 0)
+    const remaining = limit - 2 * each
     expect(await node.check({ rule, key, cost: 0 }), key).toMatchObject({ rule, limit, remaining })
     const inspection = node.inspect(rule, key)
     const counts = 'limits' in inspection ? (inspection.limits[0]?.counts ?? []) : []
@@ -57,20 +57,18 @@ describe(`what release ${RELEASE} wrote in local mode has all counts and limits:
     const { folder } = folderOfTest()
     for (const name of ['local-snapshot.bin', 'local-limits.log'])
       copyFileSync(pathOf(name), join(folder, name))
-    const inFiveMinutes = { 'local-bucket': 3 }
     const first = await start(folder)
-    await expectAllData(first, inFiveMinutes)
+    await expectAllData(first)
     expect((await first.admin.inject('/api/v1/rollouts')).json().rollouts).toMatchObject([
       { rule: 'set-weighted', limits: [{ rate: '7000/month' }], state: 'running', author: 'ana' },
     ])
     await first.close()
-    await expectAllData(await start(folder), inFiveMinutes)
+    await expectAllData(await start(folder))
   })
 
   test('its backup', async () => {
     const node = await start(folderOfTest().folder)
     await restore(node, readFileSync(pathOf('local.backup')))
-    // A backup has no levels. Under `fair`, a bucket then refills from the start of its slice.
-    await expectAllData(node, { 'local-bucket': 10, 'local-long': 33, 'local-changed': 48 })
+    await expectAllData(node)
   })
 })

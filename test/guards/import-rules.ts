@@ -147,6 +147,8 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
     files: /^src\/sdk\/stores\//,
     allowed: [
       'src/sdk/',
+      'src/base/descriptor-values.ts',
+      'src/base/documents/suggestion.ts',
       'src/base/options/assert-options.ts',
       'src/base/options/field-warnings.ts',
       'rate-limiter-flexible',

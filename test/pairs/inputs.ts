@@ -122,7 +122,7 @@ export const HTTP: Meanings = {
   ...alike('selection', ['rule', 'key', 'keys', 'key_hash', 'name', 'checks']),
   ...alike('selection', ['method', 'path', 'host', 'ip', 'headers', 'domain']),
   ...alike('description', ['/v1/usage', 'usage', 'includeBlocked', 'explain', 'compare', 'reason']),
-  '/v1/failures': 'description',
+  ...alike('description', ['/v1/failures', 'untrustedProxy']),
   ...alike('reservations', ['forMs', 'reservation', 'costs']),
   ...alike('adapt', ['requests', 'latencyMs', 'count', 'errors', 'order', 'for']),
   ...alike('on_partition', ['node', 'address']),

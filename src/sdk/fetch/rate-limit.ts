@@ -1,6 +1,5 @@
 import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
-import { isPreflight as isCorsPreflight } from '../../rules/matching/request-facts.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
 import { addressKey, descriptorTexts, fittingKey, keyText } from '../client/keys.ts'
@@ -25,6 +24,7 @@ import {
 } from '../guard/limiter-result.ts'
 import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 import {
+  isPreflight as isCorsPreflight,
   Preflights,
   preflightAnswer,
   refusesPreflight,

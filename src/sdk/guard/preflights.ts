@@ -4,6 +4,8 @@ import type { WarningLog } from '../client/warning-log.ts'
 import type { Adjust, LimitAnswer } from './limiter-result.ts'
 import { reportRejection } from './reports.ts'
 
+export { isPreflight } from '../../rules/matching/request-facts.ts'
+
 /** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
 export async function unlessItFails<Value>(
   call: () => Value | Promise<Value>,

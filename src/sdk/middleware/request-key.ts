@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { CLIENT_PREFIX, canonicalAddress } from '../../rules/matching/ip-address.ts'
-import { isPreflight } from '../../rules/matching/request-facts.ts'
 import { fittingKey, keyText } from '../client/keys.ts'
+import { isPreflight } from '../guard/preflights.ts'
 import type { AddressedRequest } from './proxy-trust.ts'
 
 /**

@@ -1,8 +1,6 @@
 import { expect, it } from 'vitest'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 
-const LIMITS = { limits: 'unlimited' }
-
 const HOURLY = [{ rate: '100/h', burst: 20 }]
 const FIRST_HIT = { algorithm: 'fixed-window', opens: 'first-hit' }
 const TIERS = {

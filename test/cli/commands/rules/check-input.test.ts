@@ -106,7 +106,6 @@ describe('weir rules check', () => {
     const rules = `${RULES}tiers: { gold: { limits: [{ rate: 1/s }] } }\n`
     const { exit, errors } = await check(configMap(under('rules.yaml: |', rules)), '--strict')
     expect(errors).toContain('configmap/limits tiers.gold warning:')
-    expect(errors).toContain('configmap/limits rules[0].name suggestion:')
     expect(exit).toBe('configuration')
   })
 

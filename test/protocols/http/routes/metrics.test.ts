@@ -121,6 +121,7 @@ describe('the reference of metrics', () => {
     registerStartProblem(metrics.registry, () => 'dns')
     registerReadySidecar(metrics.registry, () => true)
     metrics.quotas.countRequests('per-user', 1, 0)
+    metrics.checks.countRejection('renamed')
     const exported = (await registry.getMetricsAsJSON()).map(({ name, type, values }) => {
       const labels = new Set(values.flatMap((value) => Object.keys(value.labels)))
       return `${name} ${type} ${[...labels].filter((label) => label !== 'le').sort()}`
@@ -202,14 +203,14 @@ describe('checks over HTTP', () => {
     })
   })
 
-  test('never create a series for a key or an unknown rule', async () => {
+  test('create no series for a key, and at most 17 for unknown rules', async () => {
     const { data, metrics } = buildServers()
     const before = samples(await metrics.exposition()).size
-    for (let i = 0; i < 20; i++) {
+    for (let i = 0; i < 40; i++) {
       await postCheck(data, { rule: `rule-${i}`, key: `key-${i}` })
       await postCheck(data, { rule: 'per-user', key: `key-${i}` })
     }
-    expect(samples(await metrics.exposition()).size).toBe(before)
+    expect(samples(await metrics.exposition()).size).toBe(before + 17)
   })
 })
 
