@@ -12,7 +12,7 @@ export const RLS_DEVIATIONS: ReadonlyMap<string, string> = new Map([
   ['conf-01', 'a node does not start with it, and says what is wrong'],
   ['conf-05', 'the limit is an error'],
   ['conf-06', 'the file is an error'],
-  ['metric-02', 'they have no effect'],
+  ['metric-02', 'metrics show only configured values'],
   [
     'conf-09',
     'it applies to the present window. The local cache of envoyproxy/ratelimit refuses until the window ends',
