@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import date, datetime, timezone
+from enum import Enum
 from typing import Any
 
 import pytest
@@ -196,6 +197,23 @@ def test_names_a_descriptor_that_is_no_text(node: ScriptedNode) -> None:
     descriptors: Any = {"since": {1}}
     with client_of(node.url) as client, pytest.raises(TypeError, match="'since' is a set"):
         client.check("api", "a", descriptors=descriptors)
+
+
+def test_a_member_of_an_enum_selects_its_plan(node: ScriptedNode) -> None:
+    plans = Enum("plans", {"PAID": "pro", "TEAM": 2})
+    with client_of(node.url) as client:
+        for plan in plans:
+            client.check("api", "a", descriptors={"plan": plan})
+    assert [body["descriptors"]["plan"] for _, body in node.requests] == ["pro", "TEAM"]
+
+
+def test_a_whole_record_is_no_descriptor(node: ScriptedNode) -> None:
+    class Plan:
+        def __str__(self) -> str:
+            return "Plan object (2)"
+
+    with client_of(node.url) as client, pytest.raises(TypeError, match="'plan' is a Plan"):
+        client.check("api", "a", descriptors={"plan": Plan()})
 
 
 def test_leaves_out_a_descriptor_without_a_value(node: ScriptedNode) -> None:

@@ -25,7 +25,7 @@ export function keyText(value: unknown): string {
 type Texts = Readonly<Record<string, string>> | undefined
 
 /**
- * Returns the same object if it has only text.
+ * Returns the same object if it has only text. `null`, as from an empty column, is no value.
  *
  * @throws WeirRequestError for a value that is neither an id nor a date.
  */
@@ -35,9 +35,11 @@ export function descriptorTexts(values: DescriptorValues | undefined): Texts {
     const value = values[name]
     if (typeof value === 'string' || value === undefined) continue
     const text = descriptorText(value)
-    if (typeof text !== 'string') throw noId('invalid_request', `the descriptor "${name}"`, value)
+    if (typeof text !== 'string' && value !== null) {
+      throw noId('invalid_request', `the descriptor "${name}"`, value)
+    }
     texts ??= { ...values }
-    texts[name] = text
+    texts[name] = text ?? undefined
   }
   return (texts ?? values) as Texts
 }

@@ -97,3 +97,9 @@ test('a key or descriptor that is no id is an error of the caller', async () => 
     await expect(client.check({ ...CHECK, descriptors: { plan } })).rejects.toThrow('"plan" is')
   }
 })
+
+test('a descriptor that is null is left out', async () => {
+  const client = openClient((await startServers()).url)
+  const descriptors = { plan: null as never }
+  expect(await client.check({ ...CHECK, descriptors })).toMatchObject({ reason: 'under_limit' })
+})

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import KW_ONLY, dataclass
 from datetime import date
+from enum import Enum
 from functools import partial
 from time import monotonic
 from typing import Any, Literal
@@ -345,7 +346,16 @@ def _subject(descriptors: Descriptors | None, limits: Limits | None) -> dict[str
 def _text(name: str, value: object) -> str:
     if isinstance(value, date):
         return value.isoformat()
-    return value if isinstance(value, str) else key_text(value, f"The descriptor {name!r}")
+    if isinstance(value, str):
+        return value
+    if isinstance(value, Enum) and not isinstance(value, int):
+        return value.value if isinstance(value.value, str) else value.name
+    subject = f"The descriptor {name!r}"
+    text = key_text(value, subject)
+    # Whole records describe themselves with spaces, and would select the default tier.
+    if " " in text and not isinstance(value, bytes):
+        raise TypeError(f"{subject} is a {type(value).__name__}: pass its name or its id.")
+    return text
 
 
 def _fields(usage: bool = False, **fields: object) -> dict[str, Any]:

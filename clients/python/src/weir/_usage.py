@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 Descriptors = Mapping[str, object]
-"""Ids and dates are sent as text. `None` is left out."""
+"""Ids, dates and members of enums are sent as text. `None` is left out."""
 
 Limits = Sequence[Mapping[str, object]] | Literal["unlimited"]
 """In the syntax of the rules file, such as `[{"rate": "100/m"}]`."""
