@@ -82,7 +82,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
 ])
 
 /** The checks that say something about the node alone. */
-const OWN_CHECKS = ['reload', 'callers', 'seeds', 'keys', 'event-loop', 'overload', 'proxies']
+const OWN_CHECKS = ['reload', 'callers', 'seeds', 'keys', 'event-loop', 'overload']
 
 /**
  * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each

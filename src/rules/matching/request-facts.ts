@@ -73,3 +73,10 @@ export function isPreflight({ method, header }: Pick<RequestFacts, 'method' | 'h
     !header('transfer-encoding')
   )
 }
+
+/** Middleware counts preflights under keys that begin with one of these. */
+export const PREFLIGHT_PREFIXES = { keyed: 'preflight:', keyless: 'preflight-keyless:' } as const
+
+export function isPreflightKey(key: string): boolean {
+  return key.startsWith(PREFLIGHT_PREFIXES.keyed) || key.startsWith(PREFLIGHT_PREFIXES.keyless)
+}

@@ -8,6 +8,7 @@ import {
   run,
 } from '../../rules/evaluation/backend.ts'
 import { isInexact } from '../../rules/evaluation/consistency.ts'
+import { isPreflightKey } from '../../rules/matching/request-facts.ts'
 import type { CarriedUse, Target } from '../carried-use/carried-use.ts'
 import { SentAdjustments } from './sent-adjustments.ts'
 import { queueKeyOf, Turn, type TurnHost } from './turn.ts'
@@ -108,20 +109,28 @@ export class OrderedRequests {
     // An earlier request may still carry the use that a reset is about to remove.
     if (action === 'reset') yield* turn.waitUntilFirst()
     else yield* this.#carriedUse.carry(request, action === 'penalise' && request.cost > 0, turn)
-    // Between nodes, only an undo has an age.
-    const hasAge = action === 'refund' && request.ageMs !== undefined
-    const sent = hasAge ? 'undo' : action
+    const undo = action === 'refund' ? undoOf(request) : undefined
+    const sent = undo === undefined ? action : 'undo'
     // The copies come first, so that they never have more use than the key itself.
     const copies = sent === 'penalise' ? undefined : this.returnCopies(sent, request)
     if (copies !== undefined) yield copies
     yield* turn.waitUntilFirst()
-    const result = this.#send(sent, hasAge ? { ...request, isSettlement: true } : request)
+    const result = this.#send(sent, undo ?? request)
     if ('code' in result) return result
     if (action !== 'refund' || this.#carriedUse.checkWithoutTier(request) === undefined)
       return result
     // The use is still in a former counter. A check with cost 0 fetches it, now without the refunded part.
     return yield* this.#check({ ...request, cost: 0 }, undefined, turn)
   }
+}
+
+/**
+ * The undo that stands for a refund, if it needs one. Between nodes, only an undo has an age. And only an
+ * undo returns tokens beside permits, as the key of a preflight needs it.
+ */
+function undoOf(request: CheckRequest): CheckRequest | undefined {
+  if (request.ageMs !== undefined) return { ...request, isSettlement: true }
+  return isText(request) && isPreflightKey(request.key) ? { ...request, ageMs: 0 } : undefined
 }
 
 /** A program without types can pass any value. The core rejects it. */

@@ -1,3 +1,4 @@
+import { PREFLIGHT_PREFIXES } from '../../rules/matching/request-facts.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { WarningLog } from '../client/warning-log.ts'
@@ -54,9 +55,8 @@ interface RuleOptions {
   readonly limits?: unknown
 }
 
-/** Both begin keys of preflights. Browsers send no API key with a preflight, so many have no key. */
-const KEYED = 'preflight:'
-const KEYLESS = 'preflight-keyless:'
+/** Browsers send no API key with a preflight, so many have no key. */
+const { keyed: KEYED, keyless: KEYLESS } = PREFLIGHT_PREFIXES
 
 /**
  * A preflight counts like a request, but under a key of its own for its address. Each request that passes

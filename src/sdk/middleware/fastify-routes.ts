@@ -21,6 +21,8 @@ interface RouteSettings {
 }
 
 const PLUGIN = 'weir/fastify'
+/** Decorates a scope in which a plugin has a rule for all routes. */
+const HAS_RULE = Symbol('weir rule')
 
 /** The guards of the routes: a default one, and one for each route with its own options. */
 export class RouteGuards {
@@ -31,11 +33,12 @@ export class RouteGuards {
   #hasRule: boolean
 
   /** @throws OptionError */
-  constructor(options: RateLimitOptions, warnings: Warnings) {
+  constructor(app: FastifyInstance, options: RateLimitOptions, warnings: Warnings) {
     this.#warnings = warnings
     this.#options = validOptions(PLUGIN, options, FASTIFY_OPTIONS)
     this.#defaultGuard = this.#createGuard(PLUGIN, this.#options)
     this.#hasRule = this.#defaultGuard !== undefined
+    if (this.#hasRule && !app.hasDecorator(HAS_RULE)) app.decorate(HAS_RULE, true)
     if (!this.#hasRule && ('rule' in options || 'all' in options)) {
       throw new OptionError(
         `${PLUGIN}: "rule" is undefined: name a rule, or remove the option to limit only the routes that name one`,
@@ -78,6 +81,9 @@ export class RouteGuards {
       const options = validOptions(owner, merged, FASTIFY_OPTIONS)
       const guard = this.#createGuard(owner, options)
       if (guard === undefined) {
+        // The options are meant for the plugin of another scope.
+        if (app.hasDecorator(HAS_RULE) && !('rule' in routeOptions || 'all' in routeOptions))
+          return undefined
         throw new OptionError(
           `${owner}: "rule" is undefined: name a rule, or write weir: false for no limit`,
         )

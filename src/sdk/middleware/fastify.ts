@@ -54,7 +54,7 @@ export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
   (app, options: RateLimitOptions, done) => {
     const warnings = new Warnings()
     try {
-      addHooks(app, new RouteGuards(options, warnings), warnings)
+      addHooks(app, new RouteGuards(app, options, warnings), warnings)
       done()
     } catch (error) {
       done(error as Error)

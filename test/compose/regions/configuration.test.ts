@@ -71,5 +71,5 @@ test('weir rules check shows the limits per region', async () => {
   writeFileSync(file, JSON.stringify({ version: 1, rules: [BOTH, { name: 'each', limits: EACH }] }))
   const text = await weir('rules', 'check', file)
   expect(text).toMatch(/^api +5\/d burst 5 +enforce +open\n +3\/d burst 3 per region$/m)
-  expect(text).toMatch(/^each +3\/d burst 3 per region +enforce$/m)
+  expect(text).toMatch(/^each +3\/d burst 3 per region +enforce +does not apply$/m)
 })

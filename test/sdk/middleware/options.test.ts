@@ -1,5 +1,6 @@
 import fastifyRateLimit from '@fastify/rate-limit'
 import express from 'express'
+import type { FastifyPluginAsync } from 'fastify'
 import { describe, expect, test } from 'vitest'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import {
@@ -112,6 +113,18 @@ describe('the options of a route in Fastify', () => {
     expect(() => app.get('/a', { config: { weir: weir as never } }, () => 'a')).toThrow(
       'config.weir of GET /a: "rule" is undefined',
     )
+  })
+
+  test('need no rule if the plugin of an inner scope has one', async () => {
+    const app = createFastify()
+    await app.register(limitFastify, { node })
+    app.get('/a', { config: { weir: { rule: valid.rule } } }, () => 'a')
+    const scope: FastifyPluginAsync = async (inner) => {
+      await inner.register(limitFastify, valid)
+      inner.get('/b', { config: { weir: { cost: 1 } } }, () => 'b')
+    }
+    await app.register(scope)
+    expect((await app.inject('/b')).headers).toHaveProperty('ratelimit')
   })
 
   test('stop the start if neither they nor the plugin name a rule', async () => {
