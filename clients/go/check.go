@@ -73,6 +73,11 @@ type Failure struct {
 	isForeign bool
 }
 
+// isFinal says whether every node would say the same. The failure of a further one would only hide the cause.
+func (f *Failure) isFinal() bool {
+	return f.Code == "unknown_rule" || f.Code == "limits_not_accepted"
+}
+
 // isOfRule says whether the node still answers the checks of other rules.
 func (f *Failure) isOfRule() bool {
 	return f.Code == "rule_not_loaded" || f.Code == "unknown_rule" || f.Code == "limits_not_accepted"

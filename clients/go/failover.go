@@ -65,7 +65,7 @@ func (c *Client) send(ctx context.Context, call call) (reply, error) {
 			answer.Failure.MayBeCounted = answer.Failure.MayBeCounted || failure.MayBeCounted
 			answer.Failure.isOwn = answer.Failure.isOwn || failure.isOwn
 		}
-		if failure = answer.Failure; failure.MayBeCounted && !call.repeatable {
+		if failure = answer.Failure; failure.isFinal() || failure.MayBeCounted && !call.repeatable {
 			break
 		}
 	}

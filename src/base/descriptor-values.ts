@@ -1,5 +1,5 @@
 /** Text, a number, or an object with a text form, such as an `ObjectId`. It counts as its text. */
-export type Id = string | number | bigint | { toString(): string }
+export type Id = string | number | bigint | (object & { toString(): string })
 
 /** Rules read a `Date` as a billing day. Clients send it in ISO 8601. */
 export type DescriptorValue = Id | Date

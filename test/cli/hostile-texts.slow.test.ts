@@ -16,16 +16,10 @@ const UNPRINTABLE = /[^\P{Cc}\n]|[\p{Zl}\p{Zp}\p{Bidi_Control}]|^FORGED/mu
 const RULES = {
   rules: [
     { name: 'api', limits: [{ rate: '1/m' }], key: '{ip}' },
-    {
-      name: 'strict',
-      limits: [{ rate: '1/m' }],
-      match: { path: `/${HOSTILE}` },
-      key: `{ip} ${HOSTILE}`,
-    },
+    { name: 'strict', limits: [{ rate: '1/m' }], match: { path: '/strict' }, key: '{ip}' },
   ],
-  overrides: [{ rule: 'api', key: HOSTILE, limits: [{ rate: '2/m' }], reason: HOSTILE }],
+  overrides: [{ rule: 'api', key: 'a*', limits: [{ rate: '2/m' }], reason: HOSTILE }],
 }
-const OTHER_RULES = { ...RULES, overrides: [{ ...RULES.overrides[0], limits: [{ rate: '3/m' }] }] }
 
 const { folder, write } = temporaryFolder()
 const file = (name: string, content: unknown) => {
@@ -33,8 +27,12 @@ const file = (name: string, content: unknown) => {
   return write(`${HOSTILE.replace('[', '')} ${name}`, text)
 }
 const rules = file('rules.json', { version: 1, ...RULES })
-const others = file('other-rules.json', { version: 1, ...OTHER_RULES })
 const invalid = file('invalid.json', { version: 1, rules: [{ name: HOSTILE, [HOSTILE]: HOSTILE }] })
+const odd = file('odd.json', {
+  version: 1,
+  rules: [{ ...RULES.rules[0], match: { path: `/${HOSTILE}` }, key: `{ip} ${HOSTILE}` }],
+  overrides: [{ ...RULES.overrides[0], key: HOSTILE }],
+})
 const tests = file('tests.json', { requests: [{ rule: 'api', key: HOSTILE, expect: 'deny' }] })
 const log = file('access.log', `10.0.0.1 - ${HOSTILE}\n`)
 const limits = file('limits.ndjson', { rule: HOSTILE, key: HOSTILE, limits: [{ rate: HOSTILE }] })
@@ -66,10 +64,10 @@ const UNKNOWN = ['--rule', HOSTILE, '--key', HOSTILE]
 
 describe('without a node', () => {
   test.each([
-    ['rules', 'check', rules],
     ['rules', 'check', invalid],
+    ['rules', 'check', odd],
     ['rules', 'check', none],
-    ['rules', 'diff', rules, others],
+    ['rules', 'diff', rules, odd],
     ['rules', 'test', rules, tests],
     ['rules', 'replay', rules, log],
     ['rules', 'convert', none],

@@ -66,11 +66,11 @@ test('a program writes numbers and dates, and finds them again', () => {
       const day = (await options.descriptors?.(request))?.day
       return day instanceof Date ? day.getUTCDate() : typeof day === 'number' ? day.toFixed() : day
     }`
-  const program = ["'17'", '17', '17n', 'new Date()'].flatMap(writing)
+  const program = ["'17'", '17', '17n', 'new Date()', '{ toString: () => "17" }'].flatMap(writing)
   expect(errorsOf([...program, reading].join('\n'))).toEqual([])
 })
 
 test('values of other types do not compile', () => {
-  const program = ['true', 'null', '{}'].flatMap(writing)
+  const program = ['true', 'null'].flatMap(writing)
   expect(errorsOf(program.join('\n'))).toHaveLength(program.length)
 })

@@ -295,12 +295,12 @@ test('a refund of permits returns no token that a window has admitted before', a
     { action: 'override', limits: [monthly(180)] },
     { action: 'check', node: 2, cost: 1 },
     { action: 'override' },
-    { action: 'check', node: 0, cost: 90 },
+    { action: 'penalty', node: 0, cost: 237 },
     { action: 'refund', node: 0, cost: 240 },
   ]
   const free = [{ ...monthly(120), per: 'region' }] as const
   const file = {
-    properties: { drain_on_deny: true },
+    properties: {},
     limits: { free, pro: free },
     other: [slow(60)],
   } as const

@@ -36,8 +36,11 @@ const RENAMED_ZONES = [
   'Pacific/Pohnpei',
 ]
 
-/** In lower case, of which there are a few hundred. An import asks for the zone of each key's limits. */
-const VALID_ZONES = new Set<string>()
+/**
+ * The first spelling of each zone in use, by its name in lower case, of which there are a few hundred. An
+ * import asks for the zone of each key's limits.
+ */
+const VALID_ZONES = new Map<string, string>()
 
 /** The time zones that this machine knows, by their IANA names. */
 export const timeZones = {
@@ -50,7 +53,7 @@ export const timeZones = {
     } catch {
       return false
     }
-    VALID_ZONES.add(name.toLowerCase())
+    VALID_ZONES.set(name.toLowerCase(), name)
     return true
   },
   get names(): readonly string[] {
@@ -89,10 +92,10 @@ export function calendarNamed(name: string): Calendar | undefined {
   return isBillingUnit(unit) ? createBillingCalendar(unit, timeZone) : undefined
 }
 
-/** The names of all calendars, except those with former names of time zones. */
+/** The names of all calendars. Zones that no list has, such as `US/Pacific`, count once a limit has named them. */
 export const calendarNames: Iterable<string> = {
   *[Symbol.iterator]() {
-    for (const zone of timeZones.names) {
+    for (const zone of new Set([...VALID_ZONES.values(), ...timeZones.names])) {
       for (const unit of CALENDAR_UNITS) yield `${unit} ${zone}`
       for (const unit in BILLING_UNITS) yield `${BILLING_PREFIX}${unit} ${zone}`
     }

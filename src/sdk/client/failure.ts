@@ -33,6 +33,11 @@ export function isRuleFailure(
   return code === 'rule_not_loaded' || code === 'unknown_rule' || code === 'limits_not_accepted'
 }
 
+/** Whether every node would say the same. The failure of a further one would only hide the cause. */
+export function isFinal({ code }: LimiterFailure): boolean {
+  return code === 'unknown_rule' || code === 'limits_not_accepted'
+}
+
 /** The rule that the detail of such a failure is about. A check can have several. */
 export function ruleNamedIn(detail: string): string | undefined {
   return /\brule "([^"]*)"/.exec(detail)?.[1]

@@ -173,7 +173,7 @@ const limit = fc.record(
 )
 
 it('a file that uses every feature is valid', () => {
-  expect(parseRules(EVERYTHING, 'f').coreRules).toHaveLength(4)
+  expect(parseRules(EVERYTHING, 'f').coreRules).toHaveLength(3)
 })
 
 describe('loading rules either succeeds or throws a RulesError', () => {

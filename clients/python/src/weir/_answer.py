@@ -13,7 +13,8 @@ Reader = Callable[[dict[str, Any], dict[str, str]], T]
 
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
 NOT_FROM_NODE = "is not from a Weir node"
-RULE_CODES = ("rule_not_loaded", "unknown_rule", "limits_not_accepted")
+FINAL_CODES = ("unknown_rule", "limits_not_accepted")  # Every node would say the same.
+RULE_CODES = ("rule_not_loaded", *FINAL_CODES)
 """The rules of the node do not fit the check. That is a failure, but the node answers others."""
 _TOKEN_DETAIL = (
     "The node refuses the access token of this client, or it has none: "

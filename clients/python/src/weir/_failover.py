@@ -5,7 +5,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from ._answer import Answer, Failure, RequestError, read_answer
+from ._answer import FINAL_CODES, Answer, Failure, RequestError, read_answer
 from ._attempt import CIRCUIT_OPEN, Attempt, Request
 from ._node import Node
 from ._places import Ticket
@@ -132,7 +132,7 @@ def _ask_in_order(
             if result is None:
                 attempts.pending.pop().steps.close()
         outcome = attempt.silence() if result is None else result
-        if not isinstance(outcome, Failure):
+        if not isinstance(outcome, Failure) or outcome.code in FINAL_CODES:
             return outcome
         if outcome.may_be_counted and not request.is_repeatable:
             return Failure(outcome.code, outcome.detail, True)

@@ -1,6 +1,6 @@
 import { USE_IDS_HEADER } from '../../../protocols/http/check-id.ts'
 import { Timeout } from '../event-loop.ts'
-import { ForeignResponse, LimiterFailure } from '../failure.ts'
+import { ForeignResponse, isFinal, LimiterFailure } from '../failure.ts'
 import { addressOf } from '../http/endpoint.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
 import type { PendingRequest, RequestPool } from '../http/request-pool.ts'
@@ -200,7 +200,8 @@ class Failover<Result> {
       this.#stop()
       if (result instanceof Error) this.#settle.reject(result)
       else this.#settle.resolve(result)
-    } else if (result.mayBeCounted && !this.#request.isRepeatable) this.#reject(result)
+    } else if (isFinal(result) || (result.mayBeCounted && !this.#request.isRepeatable))
+      this.#reject(result)
     else if (upstream === this.#latest || this.#pending.length === 0) this.askNext(result)
   }
 

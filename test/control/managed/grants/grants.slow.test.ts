@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { GrantEditor } from '../../../../src/control/managed/grants/grant-editor.ts'
 import type { GrantRequest } from '../../../../src/control/managed/grants/grant-period.ts'
 import { listGrants } from '../../../../src/control/managed/grants/grant-view.ts'
+import { LimitEditor } from '../../../../src/control/managed/limit-editor.ts'
 import { DisklessCluster } from '../../../support/backups/diskless-cluster.ts'
 import { customers, DAY_MS, quotaRules } from '../../../support/backups/quotas.ts'
 import { runsAllCases } from '../../../support/main-cases.ts'
@@ -114,9 +115,11 @@ test('a grant follows an upgrade and own limits, and lifts no block', async () =
   await grant(cluster)
   await cluster.use(['acme'], 1_200, onPlan())
   expect(await quotaOf(cluster, onPlan('pro'))).toMatchObject({ limit: 9_500, used: 1_200 })
-  await cluster.setLimits({ ...ACME, limits: [{ rate: '0/s' }] })
+  const id = await cluster.setLimits({ ...ACME, limits: [{ rate: '0/s' }] })
   expect(await useUp(cluster)).toBe(0)
   await cluster.setLimits({ ...ACME, limits: [{ rate: '2000/month' }] })
+  const editor = new LimitEditor(cluster.first.control.limits)
+  await cluster.until(Promise.resolve(editor.remove(id, { author: 'ann', waitForAll: true })))
   expect(await useUp(cluster)).toBe(1_300)
 })
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { expect, onTestFinished } from 'vitest'
+import * as clientModule from '../../../../src/sdk/client/index.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
 import { example, lineOf } from '../../../support/manual/page-examples.ts'
@@ -50,7 +51,9 @@ const CHANGED: readonly Listed<Bench>[] = [
   ...[
     'README.md',
     'docs/applications/go.md',
+    'docs/applications/node.md',
     'docs/applications/python.md',
+    'docs/applications/stores.md',
     'docs/tasks/plans.md',
     'docs/tasks/recipes.md',
     'docs/tasks/simulations.md',
@@ -88,9 +91,41 @@ const CHANGED: readonly Listed<Bench>[] = [
     text,
     async run(code: string, bench: Bench) {
       const line = code.replace('acme', 'suspended')
-      expect(await bench.shell(line, `--admin ${bench.node.admin}`)).toMatch(/"suspended".*until/)
+      expect(await bench.shell(line, `--admin ${bench.node.admin}`)).toMatch(
+        /"suspended".*(until|expiry)/,
+      )
     },
   })),
+  {
+    page: 'docs/operation/logs.md',
+    language: 'sh',
+    text: 'key_hash',
+    step: {
+      changelog: '`refusals.logHashes`',
+      from: `id=$(curl -s 'localhost:9090/api/v1/rate-limits?rule=per-user&key=acme' | jq -r .id)
+grep -F "\\"key_hash\\":\\"$id." weir.log`,
+      to: `hashes=$(curl -s 'localhost:9090/api/v1/debug?rule=per-user&key=acme' | jq -r '.refusals.logHashes[]')
+grep -F -e "$hashes" weir.log`,
+      failure: /fails/,
+    },
+    // The node has no secret file.
+    async run(code, bench) {
+      const flags = ['--rules', bench.files.write('rules.yaml', RULES), '--peer-listen', 'none']
+      const node = await startNode('n', [
+        ...flags,
+        '--listen',
+        '127.0.0.1:0',
+        '--admin',
+        '127.0.0.1:0',
+      ])
+      onTestFinished(() => stopProcess(node.process, 'SIGKILL'))
+      const client = openClient([node.url])
+      for (const cost of [3, 1]) await client.check({ rule: 'per-user', key: 'acme', cost })
+      await expect.poll(() => node.log.join('\n')).toContain('key_hash')
+      bench.files.write('weir.log', node.log.join('\n'))
+      await bench.shell(code.replace('localhost:9090', new URL(node.admin).host))
+    },
+  },
   {
     page: ENVOY,
     language: 'sh',
@@ -164,11 +199,38 @@ function answered(path: string) {
 }
 
 const OF_REFERENCE: readonly Listed<Bench>[] = [
-  { ...reference('client', 'ts'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
+  { ...reference('client', 'ts', 'callModel'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
+  {
+    ...reference('client', 'ts', 'checkAll'),
+    async run(code, { node, files }) {
+      const body = code
+        .replace(/^import.*/m, '')
+        .replace('createClient({', `createClient({ url: '${node.url}', deadlineMs: 5000,`)
+        .replace(/'(alice|bob)'/g, "'client-$1'")
+      const module = `export default async ({ createClient, WeirRequestError }, console) => {${body}}`
+      const { default: run } = await import(files.write('example.ts', module))
+      const lines: unknown[] = []
+      await run(clientModule, { log: (line: unknown) => lines.push(line) })
+      expect(lines).toEqual(['2 left', 2, ['client-bob']])
+    },
+  },
   { ...reference('library', 'ts'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
   { ...reference('http', 'http'), readBy: 'test/protocols/http/examples.test.ts' },
-  { ...reference('http', 'json', '"name"'), readBy: 'test/protocols/http/examples.test.ts' },
-  { ...reference('rules', 'yaml'), readBy: 'test/cli/commands/rules/rules.test.ts' },
+  {
+    ...reference('http', 'json', '"name"'),
+    async run(code, bench) {
+      bench.files.write('rules.json', `{ "version": 1, "rules": ${code} }`)
+      expect(await bench.shell('weir rules check rules.json')).toMatch(/^login/m)
+    },
+  },
+  { ...reference('rules', 'yaml', 'requests:'), readBy: 'test/cli/commands/rules/rules.test.ts' },
+  {
+    ...reference('rules', 'yaml', 'yaml-language-server'),
+    async run(code, bench) {
+      bench.files.write('rules.yaml', code)
+      expect(await bench.shell('weir rules check rules.yaml')).toMatch(/enforce +fair/)
+    },
+  },
   { ...reference('tracing', 'sh'), readBy: 'test/e2e/manual/guide-commands.nightly.test.ts' },
   {
     ...reference('cli', '', 'weir check'),
