@@ -32,14 +32,16 @@ const HAND_OVER_INCOMPLETE =
 
 /** What `weir serve` adds to the options of a node. */
 export interface OwnProcess {
-  /** Present if the node also starts without its cluster key: whether applications have waited long enough. */
+  /** Whether applications have waited long enough. */
   readonly isWaitOver?: (() => boolean) | undefined
+  /** Whether the node also starts without its cluster key. */
+  readonly mayLackKey?: boolean
 }
 
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
   options: NodeOptions,
-  beforeJoin: (node: NodeWithBook, listeners: Pick<NodeRuns, 'listen'>) => void | Promise<void>,
+  beforeJoin: (node: NodeWithBook, listeners: Pick<NodeRuns, 'listen' | 'current'>) => void | Promise<void>,
   ownProcess?: OwnProcess,
 ): Promise<WeirNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
@@ -47,7 +49,7 @@ export async function startNode(
   assertNodeOptions(options)
   const log = options.log ?? pino({ level: 'silent' })
   const first = await openRun({ ...options, log, ownProcess }, () =>
-    openNetwork(options.cluster, log, ownProcess?.isWaitOver !== undefined),
+    openNetwork(options.cluster, log, ownProcess?.mayLackKey),
   )
   const runs = new NodeRuns(first, log)
   runs.isPinned = options.clock !== undefined
@@ -102,7 +104,7 @@ async function composeRun(
   inherit: Bequest | undefined,
 ): Promise<Run> {
   const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode, log } = given
-  const { isWaitOver } = given.ownProcess ?? {}
+  const { isWaitOver, mayLackKey } = given.ownProcess ?? {}
   const hasOwnProcess = given.ownProcess !== undefined
   const cluster = given.cluster || {}
   const joinsCluster = (cluster.seeds ?? []).length > 0
@@ -118,7 +120,7 @@ async function composeRun(
   const network = opened.add(await openPeerPort())
   const { transport, hashSecrets, logSecret, reservationIds, joinProblems, lacksKey } = network
   const options = lacksKey ? withoutHashedFiles(given) : given
-  const unprovenKey = isWaitOver && cluster.secretFile !== undefined ? new UnprovenKey() : undefined
+  const unprovenKey = mayLackKey && cluster.secretFile !== undefined ? new UnprovenKey() : undefined
   const nowMs = Math.floor(clock.nowMs())
   const { hashKey } = hashSecrets
   const isWorker = options.sharesDoors
@@ -138,7 +140,6 @@ async function composeRun(
     transport,
     discovery: transport,
     joinProblems,
-    requiresJoin: cluster.requireJoin,
     waitsForSeeds: cluster.waitForSeeds,
     lacksKey,
     isWaitOver,
