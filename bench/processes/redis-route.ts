@@ -106,7 +106,7 @@ serveJobs(async ({ port, limit, autoPipelining }: RedisRouteJob): Promise<string
         metrics,
         reservationIds: new ReservationIds(new Uint8Array(32)),
       }),
-      status: new Status({ driver, metrics, timeline, joinProblems, requiresJoin: false }),
+      status: new Status({ driver, metrics, timeline, joinProblems }),
       metrics,
       draining: new Draining(),
       openings: new Openings(),

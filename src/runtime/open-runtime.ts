@@ -14,7 +14,8 @@ import { OvershootLog } from './status/noticeable-overshoots.ts'
 import { Status, type StatusDependencies } from './status/status.ts'
 import type { Clock } from './timing/clock.ts'
 
-export interface RuntimeDependencies extends Pick<StatusDependencies, 'lacksKey' | 'isWaitOver'> {
+export interface RuntimeDependencies
+  extends Pick<StatusDependencies, 'waitsForSeeds' | 'lacksKey' | 'isWaitOver'> {
   readonly core: Node
   /** The rules. `core` must have their counters. */
   readonly book: RuleBook
@@ -27,10 +28,6 @@ export interface RuntimeDependencies extends Pick<StatusDependencies, 'lacksKey'
   readonly discovery?: Discovery | undefined
   /** Why the node has found no other member. Default: no reasons are recorded. */
   readonly joinProblems?: JoinProblems
-  /** Whether the node is ready only after it has found another member. */
-  readonly requiresJoin?: boolean | undefined
-  /** The same, unless its seeds lead only to itself. */
-  readonly waitsForSeeds?: boolean | undefined
 }
 
 export interface Runtime {
@@ -43,11 +40,7 @@ export interface Runtime {
 /** Connects the core to the clock, the transport and the recorders. `driver.start` lets it run. */
 export function openRuntime(dependencies: RuntimeDependencies): Runtime {
   const { core, book, clock, log, recorders, transport, discovery } = dependencies
-  const {
-    joinProblems = new JoinProblems(log),
-    requiresJoin = false,
-    waitsForSeeds = false,
-  } = dependencies
+  const { joinProblems = new JoinProblems(log) } = dependencies
   const { metrics, tracing, timeline } = recorders
   const queries = new ClusterQueries(core.replica, transport)
   const driver = new Driver({ core, book, clock, metrics, log, transport, queries, tracing })
@@ -56,8 +49,7 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
     metrics,
     timeline,
     joinProblems,
-    requiresJoin,
-    waitsForSeeds,
+    waitsForSeeds: dependencies.waitsForSeeds,
     lacksKey: dependencies.lacksKey,
     isWaitOver: dependencies.isWaitOver,
   })

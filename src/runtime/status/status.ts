@@ -19,10 +19,8 @@ export interface StatusDependencies {
   readonly metrics: Pick<Metrics, 'checks'>
   readonly timeline: Pick<Timeline, 'missing'>
   readonly joinProblems: JoinProblems
-  /** Whether the node is ready only after it has found another member. */
-  readonly requiresJoin: boolean
-  /** The same, unless its seeds lead only to itself. */
-  readonly waitsForSeeds?: boolean
+  /** See `ClusterOptions.waitForSeeds`. */
+  readonly waitsForSeeds?: boolean | undefined
   /** See `Network.lacksKey`. */
   readonly lacksKey?: boolean | undefined
   /** Whether applications have waited long enough for this node. Default: they wait until it is ready. */
@@ -73,17 +71,18 @@ export class Status {
   }
 
   readiness(): Readiness {
-    const { requiresJoin, waitsForSeeds, lacksKey, joinProblems } = this.#dependencies
-    const { membership, seedContact, refusals, isTakingOver } = this.#driver.core.replica
-    const { state } = membership.self
-    if (state === 'left') return { ready: false, state: 'leaving' }
-    const isAlone =
-      lacksKey === true ||
-      refusals.isRefused ||
-      (requiresJoin && !joinProblems.hasFoundMember) ||
-      (waitsForSeeds === true && !seedContact.wasComplete)
-    if (state === 'joining' || isTakingOver || isAlone) return { ready: false, state: 'joining' }
-    return { ready: true, state: 'active' }
+    const { waitsForSeeds = true } = this.#dependencies
+    const { membership, seedContact } = this.#driver.core.replica
+    if (membership.self.state === 'left') return { ready: false, state: 'leaving' }
+    const ready = this.isReadyButForSeeds && (seedContact.wasComplete || !waitsForSeeds)
+    return { ready, state: ready ? 'active' : 'joining' }
+  }
+
+  /** Whether the node is ready, or only waits for silent seeds. */
+  get isReadyButForSeeds(): boolean {
+    const { membership, refusals, isTakingOver } = this.#driver.core.replica
+    const isAlone = this.#dependencies.lacksKey === true || refusals.isRefused
+    return membership.self.state !== 'joining' && !isTakingOver && !isAlone
   }
 
   /** Whether an application that waits for this node may start. */
