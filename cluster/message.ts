@@ -338,6 +338,10 @@ export interface NodeDescription extends Settings {
   readonly isDraining?: boolean | undefined
   /** The node knows a member that runs the previous release. */
   readonly hasOlderMembers?: boolean | undefined
+  /** The node has never passed its probes. */
+  readonly isStarting?: boolean | undefined
+  /** Since when its hashes of keys are in use. Absent: it never takes those of another node. */
+  readonly hashesSinceMs?: number | undefined
 }
 
 /** The names of a node's counters. */
