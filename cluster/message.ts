@@ -112,6 +112,8 @@ export interface HeartbeatMessage extends Heartbeat {
    * sender then needs a heartbeat in each interval.
    */
   readonly contacts?: ContactList | undefined
+  /** The sender's wall clock at `sentMs`. Absent if it shows about the same time. */
+  readonly wallMs?: number | undefined
 }
 
 /**

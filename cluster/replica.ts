@@ -31,6 +31,7 @@ export class Replica {
   readonly refusals: ReplicaParts['refusals']
   readonly regions: ReplicaParts['regions']
   readonly clockOffsets: ReplicaParts['clockOffsets']
+  readonly heartbeats: ReplicaParts['heartbeats']
   readonly peerMetadata: ReplicaParts['peerMetadata']
   readonly replicaSets: ReplicaParts['replicaSets']
   readonly entries: ReplicaParts['entries']
@@ -58,6 +59,7 @@ export class Replica {
     this.refusals = parts.refusals
     this.regions = parts.regions
     this.clockOffsets = parts.clockOffsets
+    this.heartbeats = parts.heartbeats
     this.peerMetadata = parts.peerMetadata
     this.replicaSets = parts.replicaSets
     this.entries = parts.entries
