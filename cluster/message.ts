@@ -259,6 +259,8 @@ export interface ForwardedDecision {
   readonly lease?: Lease | undefined
   /** Of each limit after the decision, if the check has asked for it. */
   readonly usage?: readonly UsedLimit[] | undefined
+  /** The key's owner has not decided, whatever the receiver takes the sender for. */
+  readonly isDegraded?: true | undefined
 }
 
 /** Answers to forwarded checks, and the deciding node's own counts of their keys. */

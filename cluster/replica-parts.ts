@@ -105,8 +105,7 @@ function createMemberParts(
     regions,
     load,
   )
-  const suspectsSplit = (atMs: number) => forwarder.suspectsSplit(atMs)
-  const replicaSets = new ReplicaSets(membership, gossipIntervalMs, suspectsSplit)
+  const replicaSets = new ReplicaSets(membership, gossipIntervalMs)
   const refusals = new Refusals({ membership, outbox }, options, nowMs)
   const membershipSync = new MembershipSync(membership, outbox, gossipIntervalMs, refusals)
   const parts = {

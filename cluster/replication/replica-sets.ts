@@ -21,25 +21,16 @@ export class ReplicaSets {
   readonly zones = new Zones()
   readonly #membership: Membership
   readonly #stableAfterMs: number
-  readonly #suspectsSplit: (nowMs: number) => boolean
   /** The time of the last change of the ring that `takeRingChanged` has reported. */
   #comparedRingMs = Number.NEGATIVE_INFINITY
   /** Scans ask once for each row of a key. */
   readonly #lastKey = { hashHi: 0, ring: new Placement([]), zoneChanges: 0, replicas: NO_NODES }
 
-  /**
-   * `stableAfterMs`: a ring that has not changed for this long is most likely the same on all
-   * nodes. `suspectsSplit`: see `Forwarder.suspectsSplit`.
-   */
-  constructor(
-    membership: Membership,
-    stableAfterMs: number,
-    suspectsSplit = (_nowMs: number) => false,
-  ) {
+  /** `stableAfterMs`: a ring that has not changed for this long is most likely the same on all nodes. */
+  constructor(membership: Membership, stableAfterMs: number) {
     this.replicationFactor = membership.mode.replicationFactor
     this.#membership = membership
     this.#stableAfterMs = stableAfterMs
-    this.#suspectsSplit = suspectsSplit
   }
 
   /** See `ClusterMode.needsBroadcasts`. */
@@ -114,8 +105,7 @@ export class ReplicaSets {
    * The recipients of this node's counts for a key: its replicas. A node that is not a replica acts
    * as a fallback, or for its region. It does not know which node decides next, so it sends to all
    * members. But in a large cluster, one overloaded node would then overload all. There, a fallback
-   * adds only the nodes that the others would ask first. The exception is the start of a split: until
-   * the replicas count as silent, each node gives up on them, and decides the key itself.
+   * adds only the nodes that the others would ask first.
    */
   recipients(hashHi: number, nowMs: number): readonly Recipient[] {
     const membership = this.#membership
@@ -126,8 +116,7 @@ export class ReplicaSets {
     const heard = placement
       .preferenceList(hashHi, placement.members.length)
       .filter((id) => membership.isLinked(id) && !membership.hasMissedHeartbeat(id, nowMs))
-    const isUnnoticed = this.#suspectsSplit(nowMs) && membership.unreachable(nowMs).size === 0
-    const next = isUnnoticed ? heard : heard.slice(0, 2 * this.replicationFactor)
+    const next = heard.slice(0, 2 * this.replicationFactor)
     return this.#withSpareCopy([...new Set([...replicas, ...next])], hashHi)
   }
 

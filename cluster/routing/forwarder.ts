@@ -10,7 +10,7 @@ import { Load } from '../scheduler/load.ts'
 import { HOPS_MAX } from '../wire/resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
-import { BREAKER_WINDOW_MS, CircuitBreaker } from './circuit-breaker.ts'
+import { CircuitBreaker } from './circuit-breaker.ts'
 import { type DecidedKey, ForwardBatches } from './forward-batches.ts'
 import {
   type Deadline,
@@ -25,9 +25,11 @@ import { LatencyHistogram } from './latency-histogram.ts'
 import {
   FORWARD_ATTEMPTS_MAX,
   FORWARD_STALE_MS,
+  FORWARD_TIMEOUT_MS_MIN,
   FORWARDS_PENDING_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
 } from './resource-limits.ts'
+import { ROLL_CALL_ROUNDS, RollCall } from './roll-call.ts'
 
 /**
  * The forward timeout of the undo of a refused check. No client waits for it, so it outlasts a pause
@@ -39,6 +41,11 @@ const UNDO_TIMEOUT_MS = 10_000
  * checks with a deadline for this time, or until it answers. Shorter: more of them wait for it.
  */
 const LATE_PEER_MS = 250
+
+/** The time of a roll call has so many parts: one before each round, and as many for the answers to the last. */
+const ROUND_PARTS = 2 * ROLL_CALL_ROUNDS.length
+/** Shorter: healthy peers are taken for absent. */
+const ROLL_CALL_MS_MIN = FORWARD_TIMEOUT_MS_MIN
 
 /** Ids of checks start below it. Larger ones need more bytes. */
 const FIRST_ID_MAX = 2 ** 31
@@ -62,7 +69,10 @@ interface PendingForward {
   /** See `Forwarder.#isLate`. Further stalls do not extend the deadline then. */
   readonly isSenderLate: boolean
   /** How many attempts its timeout uses up. */
-  readonly attempts: number
+  attempts: number
+  /** When the next round of its roll call is due, and how many there have been. */
+  rollCallMs: number
+  rounds: number
   /** Whether another node was asked first. */
   readonly isSecond: boolean
   /**
@@ -73,6 +83,9 @@ interface PendingForward {
   /** The span of this attempt. Undefined if the check is not traced. */
   readonly trace: TraceContext | undefined
 }
+
+/** The peers that may decide a check in place of its owner, in their order. */
+type Candidates = (check: InFlightCheck, nowMs: number) => readonly NodeId[]
 
 interface PeerHealth {
   readonly circuitBreaker: CircuitBreaker
@@ -100,6 +113,7 @@ interface PeerHealth {
  * An adjustment cannot be taken back. So it expires at the peer before it goes to another node.
  */
 export class Forwarder {
+  readonly rollCall: RollCall
   readonly #outbox: Outbox
   readonly #random: Random
   readonly #timeoutMsMax: number
@@ -111,11 +125,10 @@ export class Forwarder {
   readonly #abandoned = new AbandonedChecks()
   #nextId: number
   #nextDeadlineMs = Number.POSITIVE_INFINITY
-  /** When `takeHedged` must be called. */
+  /** When `callRoll` and `takeHedged` must be called. */
   nextHedgeMs = Number.POSITIVE_INFINITY
   /** In a large cluster, each peer answers too few checks for its latencies to be recent. */
   isInLargeCluster = false
-  #timedOutMs = Number.NEGATIVE_INFINITY
 
   /**
    * `incarnation` determines the first id of a check. Decisions for an earlier process of this node
@@ -130,6 +143,7 @@ export class Forwarder {
     regions?: Regions,
     load = new Load(),
   ) {
+    this.rollCall = new RollCall(outbox)
     this.#load = load
     this.#regions = regions
     this.#nextId = incarnation % FIRST_ID_MAX
@@ -192,7 +206,9 @@ export class Forwarder {
     if (this.#pending.size === 0) this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     const id = ++this.#nextId
     const isSenderLate = this.#isLate(nowMs) && !check.undoesOwnCheck
-    const attempts = isSenderLate && check.triedNodes.length === 0 ? FORWARD_ATTEMPTS_MAX - 1 : 1
+    const isFirst = check.triedNodes.length === 0
+    const isPatient = isSenderLate && isFirst && !check.hasSameRing
+    const attempts = isPatient ? FORWARD_ATTEMPTS_MAX - 1 : 1
     const timeoutMs = Math.max(
       this.#timeoutMs(target, nowMs),
       isSenderLate ? attempts * this.#timeoutMsMax : 0,
@@ -201,7 +217,7 @@ export class Forwarder {
     const validForMs = expires ? this.#validForMs(target, check, deadlineMs, nowMs) : undefined
     const hedgeMs = hedgeTimeMs(check, deadlineMs, nowMs)
     const trace = check.trace && this.#startTrace(target, check.rule, check.trace)
-    this.#pending.add(id, {
+    const pending: PendingForward = {
       check,
       target,
       sentMs: nowMs,
@@ -210,14 +226,20 @@ export class Forwarder {
       hedgeMs,
       isHedged: false,
       isSenderLate,
-      attempts,
+      // The sender waits only for one attempt of a relay.
+      attempts: check.hasSameRing ? FORWARD_ATTEMPTS_MAX : attempts,
+      rollCallMs: Number.POSITIVE_INFINITY,
+      rounds: 0,
       isSecond: check.deadline?.isForwarded === true,
-      isRelayed: target !== owner && check.triedNodes.length === 0 && !check.inRegion,
+      isRelayed: target !== owner && isFirst && !check.inRegion,
       trace,
-    })
+    }
+    if (needsRollCall(pending))
+      pending.rollCallMs = nextAttemptMs(pending) - (ROUND_PARTS - 1) * this.#roundMs(pending)
+    this.#pending.add(id, pending)
     if (check.deadline !== undefined) check.deadline.isForwarded = true
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
-    this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs)
+    this.nextHedgeMs = Math.min(this.nextHedgeMs, hedgeMs, pending.rollCallMs)
     const hops = hopsAtTarget(check)
     const { rule, hashHi, hashLo, action, cost, ageMs, isSettlement, modifiers } = check
     const isForHolder = check.inRegion === undefined ? undefined : true
@@ -247,9 +269,26 @@ export class Forwarder {
     )
   }
 
-  /** Whether checks have just timed out although this node is not late, so that overload is unlikely. */
-  suspectsSplit(nowMs: number): boolean {
-    return nowMs - this.#timedOutMs < BREAKER_WINDOW_MS && !this.#isLate(nowMs)
+  /** Makes the rounds of roll calls that are due. */
+  callRoll(candidatesOf: Candidates, nowMs: number): void {
+    this.#pending.forEach((pending) => {
+      if (nowMs < pending.rollCallMs) return
+      const { check, target, isRelayed } = pending
+      const roundMs = this.#roundMs(pending)
+      // After a stall of this node, the peers still need their time.
+      const untilMs = Math.max(nextAttemptMs(pending), nowMs + 2 * roundMs)
+      if (isRelayed || check.triedNodes.length > 0) this.rollCall.ask(target, untilMs, nowMs)
+      const candidates = candidatesOf(withTriedNode(check, target), nowMs)
+      const count = ROLL_CALL_ROUNDS[pending.rounds++] as number
+      const isDone =
+        this.rollCall.call(candidates, count, untilMs, nowMs) || candidates.length <= count
+      pending.rollCallMs = isDone ? Number.POSITIVE_INFINITY : nowMs + roundMs
+    })
+  }
+
+  /** A roll call takes the last `forwardTimeoutMs` before the next attempt, or all the time until then. */
+  #roundMs(pending: PendingForward): number {
+    return Math.min(this.#timeoutMsMax, nextAttemptMs(pending) - pending.sentMs) / ROUND_PARTS
   }
 
   /**
@@ -365,17 +404,29 @@ export class Forwarder {
     if (nowMs < this.#nextDeadlineMs) return []
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY
     return this.#takePending(nowMs, (pending, id) => {
+      if (pending.deadlineMs <= nowMs) this.#waitForRelay(pending, nowMs)
       const { target, sentMs, deadlineMs, isRelayed, trace } = pending
       if (deadlineMs > nowMs) {
         this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
         return false
       }
       this.#abandoned.add(id, pending, nowMs)
-      this.#timedOutMs = nowMs
       this.#emitResult(target, 'timeout', nowMs - sentMs, trace)
       if (!isRelayed) this.#onSilence(target, nowMs)
       return true
     })
+  }
+
+  /**
+   * A relay that has answered the roll call is waiting for the owner, and decides the check in a moment.
+   * So it gets the time of a second attempt: the next node would decide the key beside it.
+   */
+  #waitForRelay(pending: PendingForward, nowMs: number): void {
+    const { check, target, isRelayed, attempts, rounds } = pending
+    if (!isRelayed || attempts > 1 || rounds === 0 || check.action !== 'check') return
+    if (!isAwaited(check) || !this.rollCall.hasAnswered(target)) return
+    pending.attempts += 1
+    pending.deadlineMs += Math.min(this.#timeoutMsMax, (deadlineOf(check) - nowMs) / 2)
   }
 
   #onSilence(peer: NodeId, nowMs: number): void {
@@ -400,7 +451,7 @@ export class Forwarder {
         if (isHedged) this.#skipIfLate(pending, nowMs)
         else if (isAwaited(check)) hedged.push(withTriedNode(check, pending.target))
       }
-      this.nextHedgeMs = Math.min(this.nextHedgeMs, pending.hedgeMs)
+      this.nextHedgeMs = Math.min(this.nextHedgeMs, pending.hedgeMs, pending.rollCallMs)
     })
     return hedged
   }
@@ -432,6 +483,7 @@ export class Forwarder {
   }
 
   onLinkUp(peer: NodeId): void {
+    this.rollCall.forget(peer)
     const health = this.#peerHealth.get(peer)
     if (health === undefined) return
     health.isSilent = false
@@ -439,6 +491,7 @@ export class Forwarder {
   }
 
   forget(peer: NodeId): void {
+    this.rollCall.forget(peer)
     this.#peerHealth.delete(peer)
     this.#batches.discard(peer)
   }
@@ -503,6 +556,23 @@ export class Forwarder {
 function hopsAtTarget({ inRegion, triedNodes, hops, undoesOwnCheck }: InFlightCheck): number {
   if (inRegion !== undefined) return 1
   return triedNodes.length > 0 || undoesOwnCheck ? HOPS_MAX : hops + 1
+}
+
+/**
+ * Whether the target is not the first node to be silent, and a further attempt can follow. A late
+ * node has only one attempt after the owner's.
+ */
+function needsRollCall({ check, attempts, isRelayed, hedgeMs }: PendingForward): boolean {
+  const tried = check.triedNodes.length
+  if (tried + attempts >= FORWARD_ATTEMPTS_MAX || check.undoesOwnCheck) return false
+  if (check.forwardedBy !== undefined || check.inRegion === 'allotment') return false
+  return tried > 0 || isRelayed || (attempts > 1 && hedgeMs === Number.POSITIVE_INFINITY)
+}
+
+/** When the next node is asked. If a client leaves no time for a roll call, only later checks gain from it. */
+function nextAttemptMs({ sentMs, deadlineMs, hedgeMs, isHedged }: PendingForward): number {
+  const isInTime = !isHedged && hedgeMs - sentMs >= ROLL_CALL_MS_MIN
+  return isInTime ? Math.min(deadlineMs, hedgeMs) : deadlineMs
 }
 
 function isLate(health: PeerHealth | undefined, withinMs: number, nowMs: number): boolean {

@@ -36,6 +36,8 @@ export interface InFlightCheck extends ForwardedCheck {
   readonly undoesOwnCheck?: boolean | undefined
   /** For a request of a peer: after this time, the peer may have asked another node. */
   readonly lateAfterMs?: number | undefined
+  /** For a request of a peer: it has this node's ring. So it has given up on all nodes before this one. */
+  readonly hasSameRing?: boolean | undefined
 }
 
 /** `triedNodes` of a check that is sent for the first time. */

@@ -129,7 +129,7 @@ export class RequestRouter {
 
   /** Checks that a peer forwards to this node. `lateMs`: by how much the frame was delayed. */
   onForward(from: NodeId, { view, checks }: ForwardMessage, lateMs: number, nowMs: number): void {
-    const { self } = this.#membership
+    const { self, placement } = this.#membership
     // The sender has probably asked another node. Its undo would not follow a check that this node relays.
     const isTooLate = lateMs > FORWARD_TIMEOUT_MS_MAX && handsOverAll(this.#membership)
     for (const forwarded of checks) {
@@ -159,6 +159,7 @@ export class RequestRouter {
         expiresMs: validForMs === undefined ? undefined : nowMs - lateMs + validForMs,
         undoesOwnCheck: false,
         lateAfterMs: nowMs - lateMs + FORWARD_TIMEOUT_MS_MIN,
+        hasSameRing: view === placement.view,
       }
       const check = validForMs === undefined ? received : delayedBy(received, lateMs)
       if (isForHolder) this.#decideLocally(check, nowMs)
@@ -220,8 +221,9 @@ export class RequestRouter {
     this.releaseHeld(nowMs)
   }
 
-  /** A former replica of a key has sent its counts. */
+  /** A former replica of a key has sent its counts, or a peer answers the roll call. */
   onKeyFetched(from: NodeId, key: KeyRef, nowMs: number): void {
+    if (this.#forwarder.rollCall.onKeySent(from, key)) return
     if (this.#awaitedKeys.awaits(from, key.hashHi)) this.#endFetch(key.hashHi, nowMs)
   }
 
@@ -242,6 +244,7 @@ export class RequestRouter {
    * use the same fallback for a silent owner. If this node is next, it decides at the deadline.
    */
   hedge(nowMs: number): void {
+    this.#forwarder.callRoll((check) => this.#routeSelector.candidates(check, nowMs), nowMs)
     for (const check of this.#forwarder.takeHedged(nowMs)) {
       if (check.inRegion || !mayRetry(check, nowMs) || this.#forwarder.isFull) continue
       const route = this.route(check.hashHi, check.triedNodes, nowMs)
@@ -369,13 +372,16 @@ export class RequestRouter {
       return
     }
     const { trace, rule, hashHi } = check
+    const owner = this.#membership.placement.owner(hashHi)
     if (trace !== undefined) {
-      const owner = this.#membership.placement.owner(hashHi)
       const { verdict } = decision
       const peer = forwardedBy
       this.#outbox.emit({ type: 'trace_decided', peer, rule, trace, verdict, decidedByNode, owner })
     }
-    this.#forwarder.reply(forwardedBy, check, withId(id, decision), nowMs)
+    // A peer with another ring may take this node for the owner, and its answer for exact.
+    const isDegraded = decidedByNode !== owner && !check.isForHolder
+    const reply = isDegraded ? { ...decision, id, isDegraded } : withId(id, decision)
+    this.#forwarder.reply(forwardedBy, check, reply, nowMs)
   }
 }
 

@@ -3,6 +3,7 @@ import type { Membership } from '../membership/membership.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { Placement } from '../ring/placement.ts'
 import type { Forwarder } from './forwarder.ts'
+import type { InFlightCheck } from './in-flight-check.ts'
 
 /** The node that should decide a check: a peer, or this node. */
 export type Decider = NodeId | 'self'
@@ -36,6 +37,38 @@ export class RouteSelector {
     return this.#selectOn(this.#regions.placement, hashHi, tried, nowMs)
   }
 
+  /** The peers that a check could go to before this node decides it, in their order. */
+  candidates({ hashHi, triedNodes, inRegion }: InFlightCheck, nowMs: number): NodeId[] {
+    const { placement } = inRegion === undefined ? this.#membership : this.#regions
+    return this.#candidatesOn(placement, hashHi, triedNodes, nowMs)
+  }
+
+  #candidatesOn(
+    placement: Placement,
+    hashHi: number,
+    tried: readonly NodeId[],
+    nowMs: number,
+  ): NodeId[] {
+    const membership = this.#membership
+    const candidates: NodeId[] = []
+    for (const id of placement.preferenceList(hashHi, placement.members.length)) {
+      if (id === membership.self.id) break
+      if (membership.isLinked(id) && !tried.includes(id) && !this.#isSilent(id, nowMs))
+        candidates.push(id)
+    }
+    return candidates
+  }
+
+  /**
+   * In a large cluster, heartbeats are relayed, so each node misses those of some healthy peers. If it
+   * skipped them, it would choose another decider than the other nodes.
+   */
+  #isSilent(peer: NodeId, nowMs: number): boolean {
+    const membership = this.#membership
+    if (membership.mode.isLarge && membership.record(peer)?.state === 'active') return false
+    return membership.hasMissedHeartbeat(peer, nowMs)
+  }
+
   #selectOn(
     placement: Placement,
     hashHi: number,
@@ -46,14 +79,15 @@ export class RouteSelector {
     const owner = placement.owner(hashHi)
     if (owner === self.id) return 'self'
     if (tried.length === 0 && owner !== undefined && this.#isAvailable(owner, nowMs)) return owner
-    for (const candidate of placement.preferenceList(hashHi, placement.members.length)) {
-      if (candidate === self.id) return 'self'
-      if (candidate === owner && tried.length === 0) continue
-      if (tried.includes(candidate) || this.#membership.hasMissedHeartbeat(candidate, nowMs))
-        continue
-      if (this.#isAvailable(candidate, nowMs)) return candidate
-    }
-    return 'self'
+    const candidates = this.#candidatesOn(placement, hashHi, tried, nowMs)
+    const { rollCall } = this.#forwarder
+    const isAvailable = (id: NodeId) => this.#isAvailable(id, nowMs)
+    // If all are absent, they may only be late. They have the key's counts, which this node may lack.
+    return (
+      candidates.find((id) => !rollCall.isAbsent(id, nowMs) && isAvailable(id)) ??
+      candidates.find(isAvailable) ??
+      'self'
+    )
   }
 
   #isAvailable(peer: NodeId, nowMs: number): boolean {

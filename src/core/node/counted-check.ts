@@ -68,6 +68,7 @@ export function toInFlightCheck(
     expiresMs: undefined,
     undoesOwnCheck: action === 'undo' && receipt !== undefined,
     lateAfterMs: undefined,
+    hasSameRing: undefined,
   }
 }
 

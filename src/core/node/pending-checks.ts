@@ -94,7 +94,9 @@ export class PendingChecks {
       return this.#answerBuilder.build(pending, decision, inRegionBy(decidedByNode, pending), nowMs)
 
     const check = this.#withActualOwner(pending, completed)
-    const decidedBy = this.#answerBuilder.decidedBy(decidedByNode, check.owner)
+    const decidedBy = forwarded.isDegraded
+      ? 'replica'
+      : this.#answerBuilder.decidedBy(decidedByNode, check.owner)
     const share = isOwnDecision(forwarded) ? forwarded.share : undefined
     const answer = this.#answerBuilder.build(check, decision, decidedBy, nowMs, share)
     this.#learnFromDecision(check, decision, answer.weight, nowMs)
