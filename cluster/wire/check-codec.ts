@@ -106,6 +106,7 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
     delayMs: item.uint(),
     lease: undefined,
     usage: undefined,
+    isDegraded: undefined,
   }
 }
 
@@ -216,7 +217,7 @@ function encodeTraces(checks: readonly ForwardedCheck[]): unknown[] {
 }
 
 /** The issued leases, with the index of the decision. */
-export function encodeLeases(decisions: readonly ForwardedDecision[]): number[] {
+function encodeLeases(decisions: readonly ForwardedDecision[]): number[] {
   const flat: number[] = []
   decisions.forEach(({ lease }, at) => {
     if (lease !== undefined) flat.push(at, lease.tokens, lease.forMs)
@@ -224,8 +225,20 @@ export function encodeLeases(decisions: readonly ForwardedDecision[]): number[] 
   return flat
 }
 
+/** The optional fields at the end of a reply, up to the last one that is not empty. */
+export function encodeDecisionOptions(decisions: readonly ForwardedDecision[]): unknown[] {
+  const fields = [
+    encodeLeases(decisions),
+    encodeUsages(decisions),
+    encodeEndedPeriods(decisions),
+    encodeIncompletePeriods(decisions),
+    decisions.flatMap(({ isDegraded }, at) => (isDegraded ? at : [])),
+  ]
+  return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
+}
+
 /** For each decision with a usage: its index, the number of its limits, and two numbers for each. */
-export function encodeUsages(decisions: readonly ForwardedDecision[]): number[] {
+function encodeUsages(decisions: readonly ForwardedDecision[]): number[] {
   const flat: number[] = []
   decisions.forEach(({ usage }, at) => {
     if (usage === undefined) return
@@ -236,7 +249,7 @@ export function encodeUsages(decisions: readonly ForwardedDecision[]): number[] 
 }
 
 /** Five numbers for each ended period in a usage: the indexes of its decision and its limit, and its fields. */
-export function encodeEndedPeriods(decisions: readonly ForwardedDecision[]): number[] {
+function encodeEndedPeriods(decisions: readonly ForwardedDecision[]): number[] {
   const flat: number[] = []
   decisions.forEach(({ usage }, at) => {
     usage?.forEach(({ previous }, limit) => {
@@ -248,7 +261,7 @@ export function encodeEndedPeriods(decisions: readonly ForwardedDecision[]): num
 }
 
 /** Two numbers for each ended period with `tableWasFull`: the indexes of its decision and its limit. */
-export function encodeIncompletePeriods(decisions: readonly ForwardedDecision[]): number[] {
+function encodeIncompletePeriods(decisions: readonly ForwardedDecision[]): number[] {
   const flat: number[] = []
   decisions.forEach(({ usage }, at) => {
     usage?.forEach(({ previous }, limit) => {
@@ -279,6 +292,8 @@ export function decodeDecisionOptions(
     if (previous === undefined) throw new MalformedFrameError()
     Object.assign(previous, { tableWasFull: true })
   }
+  const degraded = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
+  for (const at of degraded ?? []) Object.assign(itemAt(decisions, at), { isDegraded: true })
   return decisions
 }
 

@@ -17,11 +17,8 @@ import {
   decodeDecisionOptions,
   encodeCheckOptions,
   encodeChecks,
+  encodeDecisionOptions,
   encodeDecisions,
-  encodeEndedPeriods,
-  encodeIncompletePeriods,
-  encodeLeases,
-  encodeUsages,
   hasOptions,
 } from './check-codec.ts'
 import { decodeCounts, decodeLevels, encodeCounts } from './counts-codec.ts'
@@ -188,10 +185,10 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'reply': {
       const { view, decisions, counts } = message
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
-      if (decisions.every(({ lease, usage }) => (lease ?? usage) === undefined)) return head
-      const fields = withOptionalField([...head, encodeLeases(decisions)], encodeUsages(decisions))
-      const withPeriods = withOptionalField(fields, encodeEndedPeriods(decisions))
-      return withOptionalField(withPeriods, encodeIncompletePeriods(decisions))
+      const isPlain = decisions.every(
+        ({ lease, usage, isDegraded }) => !(lease ?? usage ?? isDegraded),
+      )
+      return isPlain ? head : [...head, ...encodeDecisionOptions(decisions)]
     }
     case 'digest':
     case 'repair':

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ROLL_CALL_INTERVAL_MS, ROLL_CALL_ROUNDS } from '../../../cluster/routing/roll-call.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { n1 } from '../../support/core/nodes.ts'
+import { n1, n2, n3 } from '../../support/core/nodes.ts'
 import type { VirtualCluster } from '../../support/core/virtual-cluster.ts'
 import { clusterWithKey, preferenceListOf } from '../owned-key.ts'
 
@@ -104,4 +104,18 @@ describe('the roll', () => {
     expect(asked.length).toBeGreaterThanOrEqual(NODES - 2)
     expect(new Set(asked).size).toBe(asked.length)
   })
+})
+
+it('an answer is not exact if the node that is taken for the owner decides as a fallback', () => {
+  const { cluster, key } = clusterWithKey({ nodes: 4 })
+  const [, next, , asked] = preferenceListOf(cluster, key) as [NodeId, NodeId, NodeId, NodeId]
+  // Only the asked node has heard that the owner has left.
+  const { membership } = cluster.node(asked).replica
+  for (const id of [n2, n3, 'n4' as NodeId]) cluster.hangUp(n1, id)
+  cluster.network.isolate(n1)
+  cluster.advance(5)
+  const owner = membership.record(n1)
+  if (owner !== undefined) membership.mergeRecord({ ...owner, state: 'left' }, cluster.nowMs)
+  const answer = cluster.check(asked, { key })
+  expect(answer).toMatchObject({ owner: next, decidedBy: 'replica', consistency: 'degraded' })
 })

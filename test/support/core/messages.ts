@@ -181,8 +181,11 @@ const decision: fc.Arbitrary<ForwardedDecision> = fc
     resetMs: whole,
     delayMs: whole,
     lease: fc.option(lease, { nil: undefined }),
+    isDegraded: fc.boolean(),
   })
-  .map(({ lease, ...others }) => (lease === undefined ? others : { ...others, lease }))
+  .map(({ lease, isDegraded, ...others }) => {
+    return { ...others, ...(lease && { lease }), ...(isDegraded && { isDegraded }) }
+  })
 
 const fetchedKey = fc.record({ rule: text(RULE_NAME_BYTES_MAX), hashHi: word, hashLo: word })
 
