@@ -12,29 +12,7 @@ import {
   UTC,
 } from './calendar-unit.ts'
 import { withDating } from './dating.ts'
-
-/** Zones that `Intl.supportedValuesOf` lists by their former names, such as `Asia/Calcutta`. */
-const RENAMED_ZONES = [
-  'Africa/Asmara',
-  'America/Argentina/Buenos_Aires',
-  'America/Argentina/Catamarca',
-  'America/Argentina/Cordoba',
-  'America/Argentina/Jujuy',
-  'America/Argentina/Mendoza',
-  'America/Atikokan',
-  'America/Indiana/Indianapolis',
-  'America/Kentucky/Louisville',
-  'America/Nuuk',
-  'Asia/Ho_Chi_Minh',
-  'Asia/Kathmandu',
-  'Asia/Kolkata',
-  'Asia/Yangon',
-  'Atlantic/Faroe',
-  'Europe/Kyiv',
-  'Pacific/Chuuk',
-  'Pacific/Kanton',
-  'Pacific/Pohnpei',
-]
+import { OTHER_ZONES } from './other-zones.ts'
 
 /**
  * The first spelling of each zone in use, by its name in lower case, of which there are a few hundred. An
@@ -57,7 +35,7 @@ export const timeZones = {
     return true
   },
   get names(): readonly string[] {
-    return [...new Set([UTC, ...Intl.supportedValuesOf('timeZone'), ...RENAMED_ZONES])]
+    return [...new Set([UTC, ...Intl.supportedValuesOf('timeZone'), ...OTHER_ZONES])]
   },
 }
 
@@ -92,7 +70,7 @@ export function calendarNamed(name: string): Calendar | undefined {
   return isBillingUnit(unit) ? createBillingCalendar(unit, timeZone) : undefined
 }
 
-/** The names of all calendars. Zones that no list has, such as `US/Pacific`, count once a limit has named them. */
+/** The names of all calendars. Other spellings of a zone, such as `us/pacific`, count once a limit has named them. */
 export const calendarNames: Iterable<string> = {
   *[Symbol.iterator]() {
     for (const zone of new Set([...VALID_ZONES.values(), ...timeZones.names])) {

@@ -126,3 +126,8 @@ describe('parseBillingDay', () => {
     expect(parseBillingDay(text)).toBeUndefined()
   })
 })
+
+test.each(['US/Pacific', 'Etc/GMT+9', 'CET'])(
+  'a node recognises the counts of a quota in %s although none of its rules names that zone',
+  (zone) => expect([...calendarNames]).toContain(`month ${zone}`),
+)
