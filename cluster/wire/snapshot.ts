@@ -1,4 +1,4 @@
-import { NO_COUNTS, type RequestedBuckets } from '../../crdt/counts.ts'
+import { type MergeResult, NO_COUNTS, type RequestedBuckets } from '../../crdt/counts.ts'
 import type { ReplicatedState, ScanCursor } from '../replicated-state.ts'
 import { STEP_ROWS_MAX } from '../scheduler/work-budget.ts'
 import { decodeMessage, encodeMessage } from './message-codec.ts'
@@ -124,7 +124,6 @@ export class SnapshotWriter {
  * - `version`: a later version of Weir wrote it.
  * - `foreign`: it belongs to a cluster with another secret, whose keys have other hashes.
  * - `future`: the clock of its writer was ahead of this one.
- * - `stale`: all of its counts have expired.
  */
 export const SNAPSHOT_REFUSAL_REASONS = [
   'truncated',
@@ -132,7 +131,6 @@ export const SNAPSHOT_REFUSAL_REASONS = [
   'version',
   'foreign',
   'future',
-  'stale',
 ] as const
 export type SnapshotRefusalReason = (typeof SNAPSHOT_REFUSAL_REASONS)[number]
 
@@ -148,8 +146,6 @@ export type SnapshotReadResult =
 /** Conditions for loading a snapshot. */
 export interface SnapshotRequirements {
   readonly fingerprint: Uint8Array
-  /** The longest time for which any count is kept. */
-  readonly retentionMs: number
   /** How far the clock of the writer may be ahead. */
   readonly clockAheadMsMax: number
 }
@@ -208,8 +204,7 @@ export class SnapshotReader {
     const fingerprint = this.#header.subarray(FINGERPRINT_AT, FINGERPRINT_AT + FINGERPRINT_BYTES)
     if (!equalBytes(expected.fingerprint, fingerprint)) return 'foreign'
     const ageMs = nowMs - this.#readUint64(AS_OF_AT)
-    if (ageMs < -expected.clockAheadMsMax) return 'future'
-    return ageMs >= expected.retentionMs ? 'stale' : undefined
+    return ageMs < -expected.clockAheadMsMax ? 'future' : undefined
   }
 
   #splitFrames(body: Uint8Array): void {
@@ -249,16 +244,16 @@ export class SnapshotReader {
   }
 }
 
-/** Merges one frame of a snapshot. Returns the number of raised counts. */
+/** Merges one frame of a snapshot. Undefined if it is no such frame. */
 export function mergeSnapshotFrame(
   state: ReplicatedState,
   frame: Uint8Array,
   nowMs: number,
-): number {
+): MergeResult | undefined {
   const decoded = decodeMessage(frame)
-  if (decoded.type === 'malformed' || decoded.message.type !== 'repair') return 0
+  if (decoded.type === 'malformed' || decoded.message.type !== 'repair') return undefined
   const mayExceedLimits = true // The rules may have changed since.
-  return state.merge(decoded.message.counts, undefined, nowMs, mayExceedLimits).raised
+  return state.merge(decoded.message.counts, undefined, nowMs, mayExceedLimits)
 }
 
 /** A frame for `mergeSnapshotFrame`. */

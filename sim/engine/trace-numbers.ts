@@ -42,7 +42,6 @@ const SNAPSHOT_NUMBERS: Readonly<Record<'read' | SnapshotRefusalReason, number>>
   version: 203,
   foreign: 204,
   future: 205,
-  stale: 206,
 }
 
 const ANSWER_NUMBERS: Readonly<Record<Reason | RejectionCode, number>> = {

@@ -9,6 +9,7 @@ import {
   readdir,
   rename,
   rm,
+  stat,
 } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 
@@ -211,12 +212,12 @@ export class DataFile {
   }
 
   /**
-   * Sets the file aside, because it cannot be loaded or is stale. Never rejects: if that fails, the
-   * file is blocked. Returns where the file is, and a clause that says so in a warning.
+   * Sets the file aside, because it cannot be loaded. Never rejects: if that fails, the file is
+   * blocked. Returns where the file is, and a clause that says so in a warning.
    */
-  async refuse({ isStale = false } = {}): Promise<{ path: string; outcome: string }> {
+  async refuse(): Promise<{ path: string; outcome: string }> {
     try {
-      const path = await (isStale ? this.setAsideStale() : this.setAside())
+      const path = await this.setAside()
       return { path, outcome: `it is kept as ${path}` }
     } catch (error) {
       this.#isBlocked = true
@@ -234,38 +235,53 @@ export class DataFile {
 
   /**
    * For a file that is about to be replaced by its usable part. It gets the second name and keeps the
-   * first, so a start after a crash finds this part again. Without hard links, it is renamed.
+   * first, so a start after a crash finds this part again. `path`: that of a copy to keep instead.
    */
-  async keepAside(): Promise<string> {
+  async keepAside(path = this.path): Promise<string> {
     const rejectedPath = await this.#rejectedPath()
-    await rm(rejectedPath, { force: true })
-    await link(this.path, rejectedPath).catch((error: unknown) => {
-      if (!hasCode(error, UNLINKABLE_CODES)) throw error
-      return rename(this.path, rejectedPath)
-    })
-    await syncFolder(dirname(this.path))
+    await addName(path, rejectedPath)
+    await syncFolder(dirname(path))
     return rejectedPath
   }
 
-  /** Renames the file, because its content has expired. Replaces the last such file. */
-  async setAsideStale(): Promise<string> {
-    const stalePath = `${this.path}.stale`
-    await renameFile(this.path, stalePath)
-    return stalePath
+  /** Where the file is kept if it seems too old. It replaces the last such file. */
+  get stalePath(): string {
+    return `${this.path}.stale`
+  }
+
+  /** All names that a rejected version of the file can have. */
+  get rejectedPaths(): string[] {
+    return Array.from({ length: REJECTED_FILES_MAX }, (_, index) => {
+      return `${this.path}.rejected${index === 0 ? '' : `-${index + 1}`}`
+    })
   }
 
   /**
-   * The file may belong to another release, to which the operator returns. So it replaces no earlier
-   * one until there are `REJECTED_FILES_MAX`.
+   * A later start may be able to use the file. So it replaces no earlier one until there are
+   * `REJECTED_FILES_MAX`, and then the smallest.
    */
   async #rejectedPath(): Promise<string> {
-    let rejectedPath = `${this.path}.rejected`
-    for (let number = 2; number <= REJECTED_FILES_MAX; number++) {
-      if (!(await exists(rejectedPath))) break
-      rejectedPath = `${this.path}.rejected-${number}`
+    let smallest = { path: '', size: Number.POSITIVE_INFINITY }
+    for (const path of this.rejectedPaths) {
+      const size = (await stat(path).catch(ignoreMissingFile))?.size
+      if (size === undefined) return path
+      if (size <= smallest.size) smallest = { path, size }
     }
-    return rejectedPath
+    return smallest.path
   }
+}
+
+/**
+ * Gives a file a second name, which may be that of another file until now. Without hard links, the file
+ * is renamed. Nothing happens if it does not exist. The caller syncs the folder.
+ */
+export async function addName(path: string, newPath: string): Promise<void> {
+  if (!(await exists(path))) return
+  await rm(newPath, { force: true })
+  await link(path, newPath).catch((error: unknown) => {
+    if (!hasCode(error, UNLINKABLE_CODES)) throw error
+    return rename(path, newPath)
+  })
 }
 
 /** Why a file is set aside, and what to do. */

@@ -187,6 +187,7 @@ advice as mend. A check does not pass when:
   clocks      a peer's clock differs by more than 250 ms (fails above 1 s, where
               counts are refused), or the node's time is ahead of its wall clock
   keys        the fullest table of keys is 80 % full
+  files       the data directory has a damaged snapshot or log of limits
   event-loop  a recent tick was more than 150 ms late (fails above 500 ms)
   overload    requests were refused with 503 in the last minute
   overshoot   an overshoot is above a quarter of its burst, so customers can

@@ -66,6 +66,7 @@ export async function openControl(
     path: options.limitsFile,
     joinsCluster,
     idSecret: { name: ids.secretName, convert: (former) => convertEntries(former, file, ids) },
+    onDamaged: (path) => metrics.damagedFiles.add(path),
     waitUntilApplied: (members, timeoutMs) => waitUntilApplied(queries, members, timeoutMs),
   })
   store.start(() => driver.flushSoon())

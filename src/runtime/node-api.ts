@@ -167,6 +167,8 @@ export interface NodeStatus extends Readiness {
    * Otherwise absent. Only the admin listener has it.
    */
   readonly restartsAlone?: boolean
+  /** Paths of stored counts and limits that cannot be read as a whole. Absent: none. Only the admin listener has it. */
+  readonly damagedFiles?: readonly string[]
   /** For each rule with `overshoot`, in the last one to two minutes. Absent if there is none. */
   readonly overshootForwards?: readonly RuleForwards[]
   /** The rules whose bound is above a quarter of a burst in this cluster. Absent if there are none. */

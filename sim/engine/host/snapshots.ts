@@ -42,8 +42,7 @@ export class Snapshots {
     if (file === undefined) return undefined
     const reader = new SnapshotReader(new FnvChecksum())
     reader.addChunk(file)
-    const { retentionMs } = selectPersistedRules(this.#limiter.tables)
-    const expected = { fingerprint: FINGERPRINT, retentionMs, clockAheadMsMax: CLOCK_AHEAD_MS_MAX }
+    const expected = { fingerprint: FINGERPRINT, clockAheadMsMax: CLOCK_AHEAD_MS_MAX }
     const snapshot = reader.finish(expected, nowMs)
     if (snapshot.type === 'refused') return snapshot.reason
     for (const frame of snapshot.frames) mergeSnapshotFrame(this.#limiter, frame, nowMs)
@@ -85,7 +84,7 @@ export class Snapshots {
   }
 
   #begin(nowMs: number): void {
-    const { buckets } = selectPersistedRules(this.#limiter.tables)
+    const buckets = selectPersistedRules(this.#limiter.tables)
     if (buckets.length === 0) return
     const what = {
       requestedBuckets: buckets,

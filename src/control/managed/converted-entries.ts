@@ -24,8 +24,11 @@ export function convertEntries(
     const value = write.value ?? formerValue(former, write.id)
     const entry = parseEntry(value)
     const grant = parseGrant(value)
-    if ('key_hash' in (entry ?? grant ?? {})) {
-      if (write.value !== null && former.table.get(write.id)?.value === write.value) lost += 1
+    const { key_hash: hash } = (entry ?? grant ?? {}) as { readonly key_hash?: string }
+    if (hash !== undefined) {
+      // The name of the secret in a log may be damaged. Each hash has its own.
+      if (ids.isHash(hash)) writes.push(write)
+      else if (write.value !== null && former.table.get(write.id)?.value === write.value) lost += 1
     } else if (grant !== undefined) {
       const rule = rules.get(grant.rule) ?? { name: grant.rule }
       writes.push({ ...write, id: entryIdOf(grant, rule, ids) })

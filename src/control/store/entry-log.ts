@@ -4,10 +4,13 @@ import type { Logger } from 'pino'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { splitIntoFrames } from '../../../cluster/entries/entry-frames.ts'
 import { EntryVersions } from '../../../cluster/entries/entry-versions.ts'
+import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import {
   DATA_FILE_MODE,
   type DataFile,
   openIfExists,
+  removeFile,
+  renameFile,
   replaceFileAndKeepOpen,
   syncFolder,
   UnsyncedReplacementError,
@@ -26,7 +29,7 @@ export const COMPACTION_RETRY_MS = 60_000
 /** Why a log is set aside, and what to do. */
 const PROBLEMS = {
   damaged: 'a part was changed, and only the others are used; check the disk',
-  headless: 'the first part is missing; check the disk',
+  headless: 'the first part is missing, and only the others are used; check the disk',
   version: 'another version of Weir wrote them; start that version to use them',
   unreadable: 'the file cannot be read; let this user read it, or check the disk',
 } as const
@@ -53,6 +56,8 @@ export interface EntryLogDependencies {
   /** Number of these writes. */
   readonly writeCount: () => number
   readonly log: Logger
+  /** Called for each damaged log in the folder. */
+  readonly onDamaged?: ((path: string) => void) | undefined
 }
 
 /**
@@ -104,13 +109,14 @@ export class EntryLog {
    * Passes the stored writes to `restore`, and opens the log for new ones. A log that was last
    * in use more than `ageMsMax` ago is not used.
    *
-   * A file that cannot be used is set aside, and the node gets the entries from its peers.
+   * A file that cannot be used as a whole is set aside, and each later start tries it again.
    *
    * @throws Error if the folder cannot be written.
    */
   async open(restore: (writes: EntryWrite[]) => void, ageMsMax: number): Promise<void> {
     const { file, log } = this.#dependencies
     await file.assertWritable('limits')
+    const kept = await this.#restoreKept(restore, ageMsMax)
     await this.#setAsideExpired(ageMsMax)
     const parser = new EntryLogParser()
     const condition = await this.#read(parser, restore).catch(() => 'unreadable' as const)
@@ -119,13 +125,14 @@ export class EntryLog {
     if (isCut) this.#warnOfCut(condition)
     const hasIds = parser.secretName === this.#dependencies.idSecret.name
     try {
-      if (isUsable && hasIds) {
+      if (isUsable && hasIds && !kept.hasWrites) {
         this.#bytes = parser.validBytes
         this.#handle = await open(file.path, 'a', DATA_FILE_MODE)
         if (isCut) await this.#handle.truncate(this.#bytes)
       } else {
         if (condition !== undefined && !isUsable) await this.#setAside(condition)
         await this.#rewrite(new Pacer('urgent'))
+        for (const path of kept.merged) if (path !== this.#asidePath) await removeFile(path)
       }
     } catch (error) {
       await this.close()
@@ -153,11 +160,36 @@ export class EntryLog {
     await this.#enqueue(async () => this.#handle?.close())
   }
 
+  /**
+   * Restores the writes of logs that an earlier start has set aside, if they have the present secret. An
+   * old log could bring back limits whose removal is forgotten. `merged`: the logs that have nothing else.
+   */
+  async #restoreKept(
+    restore: (writes: EntryWrite[]) => void,
+    ageMsMax: number,
+  ): Promise<{ readonly merged: string[]; readonly hasWrites: boolean }> {
+    const { file, idSecret, onDamaged } = this.#dependencies
+    const kept = { merged: [] as string[], hasWrites: false }
+    for (const path of [file.stalePath, ...file.rejectedPaths]) {
+      const isRecent = (await ageMsOf(path)) <= Math.min(ageMsMax, ENTRY_TOMBSTONE_MS)
+      const parser = new EntryLogParser()
+      const fits = () => isRecent && parser.secretName === idSecret.name
+      const condition = await readLog(path, parser, (writes) => {
+        if (!fits()) return
+        kept.hasWrites = true
+        restore(writes)
+      }).catch(() => 'unreadable' as const)
+      if (condition === 'complete' && fits()) kept.merged.push(path)
+      if (isDamaged(condition)) onDamaged?.(path)
+    }
+    return kept
+  }
+
   async #setAsideExpired(ageMsMax: number): Promise<void> {
     const { file, log } = this.#dependencies
-    const found = await stat(file.path).catch(() => undefined)
-    if (found === undefined || Date.now() - found.mtimeMs <= ageMsMax) return
-    const stalePath = await file.setAsideStale()
+    const { stalePath } = file
+    if ((await ageMsOf(file.path)) <= ageMsMax) return
+    await renameFile(file.path, stalePath)
     log.warn(
       { event: 'limits_expired', path: file.path },
       `this node was away for so long that some of its limits may have been removed: it gets all limits from the other nodes, and keeps its own as ${stalePath}`,
@@ -168,25 +200,15 @@ export class EntryLog {
     parser: EntryLogParser,
     restore: (writes: EntryWrite[]) => void,
   ): Promise<LogCondition | undefined> {
-    const handle = await openIfExists(this.#dependencies.file.path)
-    if (handle === undefined) return undefined
-    const { idSecret } = this.#dependencies
+    const { file, idSecret } = this.#dependencies
     const former = new EntryVersions()
-    try {
-      for (;;) {
-        const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(CHUNK_BYTES))
-        if (bytesRead === 0) break
-        for (const writes of parser.add(buffer.subarray(0, bytesRead))) {
-          this.#count += writes.length
-          if (parser.secretName === idSecret.name) restore(writes)
-          else for (const write of writes) former.merge(write)
-        }
-      }
-    } finally {
-      await handle.close()
-    }
+    const condition = await readLog(file.path, parser, (writes) => {
+      this.#count += writes.length
+      if (parser.secretName === idSecret.name) restore(writes)
+      else for (const write of writes) former.merge(write)
+    })
     if (former.count > 0) await this.#convert(former, restore)
-    return parser.finish()
+    return condition
   }
 
   /** The file stays as it is, because the operator may return to the former secret. */
@@ -219,8 +241,9 @@ export class EntryLog {
   }
 
   async #setAside(condition: keyof typeof PROBLEMS): Promise<void> {
-    const { file, log } = this.#dependencies
+    const { file, log, onDamaged } = this.#dependencies
     const rejectedPath = await this.#keepAside()
+    if (isDamaged(condition)) onDamaged?.(rejectedPath)
     log.warn(
       { event: 'limits_rejected', path: file.path, reason: condition },
       `the limits in ${file.path} cannot be used: ${PROBLEMS[condition]}. The file is kept as ${rejectedPath}`,
@@ -357,4 +380,33 @@ export class EntryLog {
     await former?.close().catch(() => undefined)
     return unsynced
   }
+}
+
+/** Undefined if there is no file. */
+async function readLog(
+  path: string,
+  parser: EntryLogParser,
+  onWrites: (writes: EntryWrite[]) => void,
+): Promise<LogCondition | undefined> {
+  const handle = await openIfExists(path)
+  if (handle === undefined) return undefined
+  try {
+    for (;;) {
+      const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(CHUNK_BYTES))
+      for (const writes of parser.add(buffer.subarray(0, bytesRead))) onWrites(writes)
+      if (bytesRead === 0) return parser.condition
+    }
+  } finally {
+    await handle.close()
+  }
+}
+
+function isDamaged(condition: LogCondition | 'unreadable' | undefined): boolean {
+  return condition !== undefined && condition in PROBLEMS
+}
+
+/** The time since a log was last in use. 0 if that is not known. */
+async function ageMsOf(path: string): Promise<number> {
+  const found = await stat(path).catch(() => undefined)
+  return found === undefined ? 0 : Date.now() - found.mtimeMs
 }

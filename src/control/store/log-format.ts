@@ -20,6 +20,7 @@ export function encodeHeader(secretName: string): Buffer {
 
 const CHECKSUM_AT = 4
 const FRAME_AT = 8
+const RECORD_BYTES_MAX = FRAME_AT + FRAME_BYTES_MAX
 
 /** `writes` must fit into a frame. */
 export function encodeRecord(writes: readonly EntryWrite[]): Buffer {
@@ -40,20 +41,15 @@ export type LogCondition =
   | 'torn'
   /** The file does not begin with the header of a log. */
   | 'headless'
-  /** Something was changed before the end. */
+  /** Something was changed. */
   | 'damaged'
   /** This release cannot read it. */
   | 'version'
 
-/** Reads a log in chunks of any size. */
+/** Reads a log in chunks of any size. After a damaged part, it continues with the next whole record. */
 export class EntryLogParser {
   #rest: Buffer = Buffer.alloc(0)
-  #hasHeader = false
-  /**
-   * Undefined until a record has an invalid length. Then: whether all bytes from there on are zero.
-   */
-  #hasOnlyZeros: boolean | undefined
-  #damagedRecords = 0
+  /** Undefined until the header is read. */
   #condition: LogCondition | undefined
   #validBytes = 0
   #secretName = ''
@@ -68,69 +64,85 @@ export class EntryLogParser {
     return this.#secretName
   }
 
-  /** Returns the writes of all records that this chunk completes. */
+  /** Valid after the last chunk. */
+  get condition(): LogCondition {
+    return this.#condition ?? conditionOfHeader(this.#rest, 'torn')
+  }
+
+  /** Returns the writes of further records. An empty chunk ends the log. */
   *add(chunk: Uint8Array): Generator<EntryWrite[], void> {
-    if (this.#condition !== undefined) return
-    if (this.#hasOnlyZeros !== undefined) {
-      this.#hasOnlyZeros &&= isZero(chunk)
-      return
-    }
+    if (this.#condition === 'version') return
+    const isLast = chunk.length === 0
     this.#rest = Buffer.concat([this.#rest, chunk])
-    if (!this.#hasHeader && !this.#readHeader()) return
-    let at = 0
-    while (this.#rest.length >= at + FRAME_AT) {
-      const length = this.#rest.readUInt32LE(at)
-      if (length === 0 || length > FRAME_BYTES_MAX) {
-        this.#hasOnlyZeros = isZero(this.#rest.subarray(at))
-        this.#rest = Buffer.alloc(0)
-        return
+    if (this.#condition === undefined && !this.#readHeader()) return
+    while (this.#rest.length > 0) {
+      const length = wholeRecordLength(this.#rest, 0)
+      // The rest may begin with a damaged record, so the next one must be complete, too.
+      if (length === 0 && !isLast && this.#rest.length < 2 * RECORD_BYTES_MAX) return
+      const part = this.#rest.subarray(0, length || nextRecordAt(this.#rest))
+      this.#rest = this.#rest.subarray(part.length)
+      // If only the length of a record is damaged, its checksum still fits.
+      const writes = length > 0 || hasChecksum(part) ? decodeRecord(part) : undefined
+      if (writes !== undefined) yield writes
+      if (length > 0 && writes !== undefined && this.#condition === 'complete')
+        this.#validBytes += length
+      else if (this.#condition !== 'headless') {
+        const isEnd = isLast && this.#rest.length === 0
+        // After a power failure the end of a file may be zeros.
+        const isTorn = writes === undefined && (isZero(part) || (isEnd && isIncomplete(part)))
+        this.#condition = isTorn && this.#condition !== 'damaged' ? 'torn' : 'damaged'
       }
-      const end = at + FRAME_AT + length
-      if (this.#rest.length < end) break
-      const writes = decodeRecord(this.#rest.subarray(at, end))
-      at = end
-      if (writes === undefined) this.#damagedRecords += 1
-      else yield writes
-      if (this.#damagedRecords === 0) this.#validBytes += FRAME_AT + length
     }
-    this.#rest = this.#rest.subarray(at)
   }
 
-  /** Called after the last chunk. */
-  finish(): LogCondition {
-    if (this.#condition !== undefined) return this.#condition
-    if (!this.#hasHeader) return conditionOf(this.#rest)
-    if (this.#damagedRecords > 0) return 'damaged'
-    // After a power failure the end of a file may be zeros.
-    if (this.#hasOnlyZeros !== undefined) return this.#hasOnlyZeros ? 'torn' : 'damaged'
-    return this.#rest.length === 0 ? 'complete' : 'torn'
-  }
-
+  /** False if no records can follow yet. */
   #readHeader(): boolean {
     if (this.#rest.length < HEADER_LENGTH) return false
-    const condition = conditionOf(this.#rest)
-    if (condition !== 'torn') {
-      this.#condition = condition
-      this.#rest = Buffer.alloc(0)
-      return false
-    }
-    this.#hasHeader = true
+    this.#condition = conditionOfHeader(this.#rest, 'complete')
     this.#validBytes = HEADER_LENGTH
     this.#secretName = this.#rest.toString('latin1', TITLE.length, HEADER_LENGTH - 1)
-    this.#rest = this.#rest.subarray(HEADER_LENGTH)
-    return true
+    if (this.#condition === 'complete') this.#rest = this.#rest.subarray(HEADER_LENGTH)
+    return this.#condition !== 'version'
   }
 }
 
-/**
- * The condition of a log that has only these bytes. `torn` means that they match this version's
- * header.
- */
-function conditionOf(start: Buffer): LogCondition {
+/** `ifMatching`: the condition if the bytes match this version's header. */
+function conditionOfHeader(start: Buffer, ifMatching: LogCondition): LogCondition {
   if (start.length === 0) return 'empty'
   const length = Math.min(start.length, TITLE.length)
-  if (start.subarray(0, length).equals(TITLE.subarray(0, length))) return 'torn'
-  return /^weir limits \d/.test(start.toString('latin1')) ? 'version' : 'headless'
+  if (start.subarray(0, length).equals(TITLE.subarray(0, length))) return ifMatching
+  const version = /^weir limits (\d+)\s/.exec(start.toString('latin1', 0, HEADER_LENGTH))?.[1]
+  return Number(version) > 1 ? 'version' : 'headless'
+}
+
+/** The length of the whole record that begins at `at`, or 0. */
+function wholeRecordLength(bytes: Buffer, at: number): number {
+  if (at + FRAME_AT > bytes.length) return 0
+  const length = FRAME_AT + bytes.readUInt32LE(at)
+  if (length === FRAME_AT || length > RECORD_BYTES_MAX || at + length > bytes.length) return 0
+  return hasChecksum(bytes.subarray(at, at + length)) ? length : 0
+}
+
+/** Where the next whole record begins. It looks no further than one record can reach. */
+function nextRecordAt(bytes: Buffer): number {
+  const end = Math.min(bytes.length, RECORD_BYTES_MAX)
+  // The last of the four bytes of a length is always zero.
+  const places = bytes.subarray(3, end + 3)
+  for (let at = places.indexOf(0, 1); at > 0; at = places.indexOf(0, at + 1))
+    if (wholeRecordLength(bytes, at) > 0) return at
+  return end
+}
+
+/** Whether the bytes can be the beginning of a record. */
+function isIncomplete(bytes: Buffer): boolean {
+  if (bytes.length < FRAME_AT) return true
+  const length = FRAME_AT + bytes.readUInt32LE(0)
+  return length > bytes.length && length <= RECORD_BYTES_MAX
+}
+
+function hasChecksum(record: Buffer): boolean {
+  if (record.length <= FRAME_AT) return false
+  return crc32(record.subarray(FRAME_AT)) === record.readUInt32LE(CHECKSUM_AT)
 }
 
 function isZero(bytes: Uint8Array): boolean {
@@ -138,9 +150,7 @@ function isZero(bytes: Uint8Array): boolean {
 }
 
 function decodeRecord(record: Buffer): EntryWrite[] | undefined {
-  const frame = record.subarray(FRAME_AT)
-  if (crc32(frame) !== record.readUInt32LE(CHECKSUM_AT)) return undefined
-  const decoded = decodeMessage(frame)
+  const decoded = decodeMessage(record.subarray(FRAME_AT))
   if (decoded.type !== 'message' || decoded.message.type !== 'entry-writes') return undefined
   return [...decoded.message.writes]
 }

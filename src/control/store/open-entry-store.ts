@@ -15,6 +15,8 @@ export interface EntryStoreOptions {
   /** Whether there are other nodes, which may have removed entries while this one was away. */
   readonly joinsCluster: boolean
   readonly idSecret: IdSecret
+  /** Called for each damaged file. */
+  readonly onDamaged?: (path: string) => void
   readonly waitUntilApplied?: WaitUntilApplied
 }
 
@@ -27,7 +29,7 @@ export async function openEntryStore(options: EntryStoreOptions): Promise<Replic
 
 async function openEntryLog(
   path: string,
-  { replica, nowMs, log, joinsCluster, idSecret }: EntryStoreOptions,
+  { replica, nowMs, log, joinsCluster, idSecret, onDamaged }: EntryStoreOptions,
 ): Promise<EntryLog> {
   const { entries } = replica
   const entryLog = new EntryLog({
@@ -36,6 +38,7 @@ async function openEntryLog(
     writes: () => entries.versions.all(),
     writeCount: () => entries.versions.count,
     log,
+    onDamaged,
   })
   const ageMsMax = joinsCluster ? ENTRY_TOMBSTONE_MS : Number.POSITIVE_INFINITY
   await entryLog.open((writes) => entries.restore(writes, nowMs()), ageMsMax)

@@ -28,6 +28,7 @@ export interface ClusterHealthDependencies {
   readonly adaptiveLimits: { list(): NonNullable<NodeStatus['adaptiveLimits']> }
   /** See `NodeStatus.restartsAlone`. */
   readonly restartsAlone?: (() => boolean) | undefined
+  readonly metrics?: { readonly damagedFiles: { readonly paths: readonly string[] } }
   readonly startProblems?: { readonly current: NodeStatus['startProblem'] }
   /** Absent without a secret file. */
   readonly keyring?: { readonly status: KeyringStatus } | undefined
@@ -87,10 +88,12 @@ export class ClusterHealth {
   }
 
   #ownStatus(): NodeStatus {
-    const { status, restartsAlone, startProblems } = this.#dependencies
+    const { status, restartsAlone, startProblems, metrics } = this.#dependencies
     const startProblem = startProblems?.current
+    const damagedFiles = metrics?.damagedFiles.paths ?? []
     return {
       ...status.node(),
+      ...(damagedFiles.length > 0 && { damagedFiles }),
       ...(restartsAlone?.() && { restartsAlone: true }),
       ...(startProblem !== undefined && { startProblem }),
     }

@@ -21,6 +21,8 @@ export const ADVICE = {
   differentRules: 'give all nodes the same rules file; "weir rules diff" shows the differences',
   clocks: 'synchronise the clocks (NTP), then restart the nodes whose clock was ahead',
   keys: 'raise --keys-max: a full table evicts keys, which then start with a full burst again',
+  damagedFiles:
+    'check the disk, and restore a backup if counts or limits are missing. Then delete these files',
   eventLoop: 'give the node more CPU time: peers route around a slow node, and then suspect it',
 } as const
 
@@ -67,6 +69,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
   ['views', checkRingViews],
   ['clocks', checkClocks],
   ['keys', checkKeys],
+  ['files', checkFiles],
   ['event-loop', checkEventLoop],
   ['overload', checkOverload],
   ['overshoot', checkOvershoot],
@@ -82,7 +85,7 @@ export const DOCTOR_CHECKS: ReadonlyMap<string, DoctorCheck> = new Map([
 ])
 
 /** The checks that say something about the node alone. */
-const OWN_CHECKS = ['reload', 'callers', 'seeds', 'keys', 'event-loop', 'overload']
+const OWN_CHECKS = ['reload', 'callers', 'seeds', 'keys', 'files', 'event-loop', 'overload']
 
 /**
  * The checks whose warnings are only advice. Scripts rely on the exit code of `weir doctor`, so each
@@ -340,6 +343,12 @@ function checkKeys({ keys }: NodeStatus): ReturnType<DoctorCheck> {
   const detail = `the key table of ${keys.rule} is ${Math.round(share * 100)} % full: ${keys.rows} of ${keys.rowsMax} rows`
   if (share < KEYS_SHARE_WARN) return pass(detail)
   return warn(detail, ADVICE.keys)
+}
+
+function checkFiles({ damagedFiles = [] }: NodeStatus): ReturnType<DoctorCheck> {
+  if (damagedFiles.length === 0) return pass('no stored counts or limits are damaged')
+  const detail = `counts or limits may be missing, because these files are damaged or unreadable: ${damagedFiles.join(', ')}`
+  return fail(detail, ADVICE.damagedFiles)
 }
 
 function checkEventLoop({ lagMs }: NodeStatus): ReturnType<DoctorCheck> {

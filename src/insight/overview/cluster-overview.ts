@@ -83,7 +83,7 @@ export interface ClusterOverviewDependencies extends ClusterHealthDependencies {
   readonly status: Pick<Status, 'node' | 'book' | 'cluster'>
   readonly replica: Pick<Replica, 'membership'>
   readonly queries: ClusterQueries
-  readonly metrics: Pick<Metrics, 'checks'>
+  readonly metrics: Pick<Metrics, 'checks' | 'damagedFiles'>
 }
 
 /** Collects the reports of all nodes for the live page. */

@@ -1,21 +1,15 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
-import {
-  mergeSnapshotFrame,
-  SNAPSHOT_INTERVAL_MS,
-  SnapshotReader,
-  SnapshotWriter,
-} from '../../../cluster/wire/snapshot.ts'
-import { FILE_PROBLEMS, messageOf } from '../../base/data-file.ts'
+import { SNAPSHOT_INTERVAL_MS, SnapshotWriter } from '../../../cluster/wire/snapshot.ts'
+import { messageOf } from '../../base/data-file.ts'
 import { Pacer } from '../../base/pacer.ts'
 import type { Limiter } from '../../core/limiter/limiter.ts'
 import { selectPersistedRules } from '../../core/limiter/tables/persisted-rules.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
-import type { SnapshotLoadError } from '../../telemetry/metrics/snapshot-metrics.ts'
 import type { Clock } from '../timing/clock.ts'
 import type { SnapshotFile } from './snapshot-file.ts'
+import { StoredSnapshots } from './stored-snapshots.ts'
 
 /** Maximum duration of the last snapshot. It delays the end of the process, but no checks. */
 const CLOSE_MS_MAX = 5_000
@@ -50,6 +44,7 @@ export class SnapshotStore {
   readonly #metrics: Metrics
   readonly #log: Logger
   readonly #options: SnapshotStoreOptions
+  readonly #stored: StoredSnapshots
   readonly #pacer = new Pacer('background')
   #timer: NodeJS.Timeout | undefined
   #writing: Promise<void> | undefined
@@ -63,31 +58,14 @@ export class SnapshotStore {
     this.#metrics = metrics
     this.#log = log
     this.#options = options
+    const { file, fingerprint } = options
+    const nowMs = () => this.#nowMs()
+    this.#stored = new StoredSnapshots({ file, fingerprint, limiter, nowMs, metrics, log })
   }
 
-  /**
-   * Merges the last snapshot. If it cannot be used, it is renamed and the node starts without it.
-   */
-  async load(): Promise<void> {
-    const { file, fingerprint } = this.#options
-    const reader = new SnapshotReader(createHash('sha256'))
-    try {
-      if (!(await file.read((chunk) => reader.addChunk(chunk)))) return
-    } catch (error) {
-      await this.#setAside('unreadable', messageOf(error))
-      return
-    }
-    const { retentionMs } = selectPersistedRules(this.#limiter.tables)
-    const expected = { fingerprint, retentionMs, clockAheadMsMax: CLOCK_AHEAD_MS_MAX }
-    const snapshot = reader.finish(expected, this.#nowMs())
-    if (snapshot.type === 'refused') {
-      await this.#setAside(snapshot.reason)
-      return
-    }
-    const counts = await this.#mergeFrames(snapshot.frames)
-    this.#metrics.snapshots.setTimestamp(snapshot.asOfMs)
-    const ageMs = this.#nowMs() - snapshot.asOfMs
-    this.#log.info({ event: 'snapshot_loaded', path: file.path, ageMs, counts })
+  /** Merges the counts on disk. The node starts without those that it cannot use. */
+  load(): Promise<void> {
+    return this.#stored.load()
   }
 
   start(): void {
@@ -126,13 +104,18 @@ export class SnapshotStore {
   /** Never rejects. */
   async #write(): Promise<void> {
     const { file, fingerprint } = this.#options
-    const { buckets } = selectPersistedRules(this.#limiter.tables)
+    const buckets = selectPersistedRules(this.#limiter.tables)
     if (buckets.length === 0) return
     const content = { requestedBuckets: buckets, fingerprint, checksum: createHash('sha256') }
     const writer = new SnapshotWriter(this.#limiter, content, this.#nowMs())
     const body = this.#pacer.runBatches(this.#bodyChunks(writer), Buffer.concat)
     try {
-      await file.replace(body, () => writer.header())
+      await file.replace(
+        body,
+        () => writer.header(),
+        () => this.#stored.keepIfNeeded(),
+      )
+      await this.#stored.removeMerged()
     } catch (error) {
       this.#reportWriteFailure(messageOf(error))
       return
@@ -149,30 +132,6 @@ export class SnapshotStore {
     }
   }
 
-  async #mergeFrames(frames: readonly Uint8Array[]): Promise<number> {
-    let counts = 0
-    const pacer = new Pacer('urgent')
-    for (const frame of frames) {
-      counts += mergeSnapshotFrame(this.#limiter, frame, this.#nowMs())
-      if (pacer.isPauseDue) await pacer.pause()
-    }
-    return counts
-  }
-
-  /** Keeps a snapshot that cannot be loaded under another name, and reports it. */
-  async #setAside(reason: SnapshotLoadError, detail?: string): Promise<void> {
-    const { file } = this.#options
-    const { path } = file
-    this.#metrics.snapshots.countRefusal(reason)
-    const { outcome } = await file.refuse({ isStale: reason === 'stale' })
-    const kept = detail === undefined ? outcome : `${detail}; ${outcome}`
-    const level = reason === 'stale' ? 'info' : 'warn'
-    this.#log[level](
-      { event: 'snapshot_refused', path, reason },
-      `the snapshot ${path} is not used: ${LOAD_ERROR_DETAILS[reason]}; ${kept}`,
-    )
-  }
-
   #reportWriteFailure(reason: string): void {
     const { path } = this.#options.file
     this.#metrics.snapshots.countResult('failed')
@@ -185,16 +144,4 @@ export class SnapshotStore {
   #nowMs(): number {
     return Math.floor(this.#clock.nowMs())
   }
-}
-
-/** The problem and its fix. */
-const LOAD_ERROR_DETAILS: Readonly<Record<SnapshotLoadError, string>> = {
-  unreadable: 'it cannot be read; let this user read it, or remove it',
-  truncated: 'its end is missing; check the disk if this happens again',
-  damaged: 'it was changed, or is no snapshot; check the disk if this happens again',
-  version: FILE_PROBLEMS.version,
-  foreign:
-    'it was written with another secret or cluster name; start with these to use it. A key with other line ends, or without its last one, is another secret',
-  future: 'its time is in the future; correct the clock and start again',
-  stale: 'it is so old that all its counts have expired; no action is needed',
 }

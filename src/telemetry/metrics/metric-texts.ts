@@ -40,9 +40,11 @@ export const METRIC_TEXTS = {
   rate_limiter_malformed_frames_total: 'Number of invalid frames from peers, which are ignored.',
   rate_limiter_snapshots_total: 'Number of scheduled snapshots of slow limits.',
   rate_limiter_snapshots_refused_total:
-    'Number of snapshots that were not usable at the start. version: from another version of Weir; foreign: another cluster key or cluster name; future: the clock was set back; stale: all counts had expired, so nothing is lost.',
+    'Number of snapshots that were not usable at the start. version: from another version of Weir; foreign: another cluster key or cluster name; future: the clock was set back.',
   rate_limiter_snapshot_timestamp_seconds:
     'Time of the data in the snapshot on disk, in seconds since 1970; 0 without a snapshot.',
+  rate_limiter_damaged_files:
+    'Number of damaged snapshots and logs of limits in the data directory, until they are deleted.',
   rate_limiter_rollout_info: 'The last rollout of a rule or tier with its state; always 1.',
   rate_limiter_rollout_checks: 'Number of checks on all nodes that a rollout compares.',
   rate_limiter_rollout_share:

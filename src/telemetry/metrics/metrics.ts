@@ -6,6 +6,7 @@ import { EVENT_TYPES, type EventType } from '../timeline/timeline-event.ts'
 import { CheckCounters, type CountedRules } from './check-counters.ts'
 import { registerCheckMetrics } from './check-metrics.ts'
 import { ConfigMetrics, type ReloadResult } from './config-metrics.ts'
+import { DamagedFiles } from './damaged-files.ts'
 import { EnvoyMetrics } from './envoy-metrics.ts'
 import type { Observations } from './histogram.ts'
 import { type LabelCounter, labelValues } from './labelled-counters.ts'
@@ -119,6 +120,7 @@ export class Metrics {
   readonly #eventLoopLag: Observations
   /** Metrics of the file with the counts of slow limits. */
   readonly snapshots: SnapshotMetrics
+  readonly damagedFiles: DamagedFiles
   readonly quotas: QuotaMetrics
   readonly envoy: EnvoyMetrics
   /** What happens in the cluster: the events of the timeline, and changes of limits. */
@@ -155,6 +157,7 @@ export class Metrics {
       MALFORMED_REASONS,
     )
     this.snapshots = new SnapshotMetrics(registry)
+    this.damagedFiles = new DamagedFiles(registry)
     this.quotas = new QuotaMetrics(registry)
     this.envoy = new EnvoyMetrics(registry, book.definition?.descriptorLimits)
     this.events = registry.counters('rate_limiter_events_total', 'type', [...EVENT_TYPES, 'limits'])

@@ -22,10 +22,8 @@ const FINGERPRINT = new Uint8Array(32).fill(7)
 const SLOW = ruleOf(policyOf(60, 3_600_000, 60))
 const expected: SnapshotRequirements = {
   fingerprint: FINGERPRINT,
-  retentionMs: selectPersistedRules(limiterOf([SLOW]).rules).retentionMs,
   clockAheadMsMax: CLOCK_AHEAD_MS_MAX,
 }
-const { retentionMs: spanMs } = expected
 
 function sha256() {
   return createHash('sha256')
@@ -35,9 +33,9 @@ function sha256() {
 function takeSnapshot(
   limiter: Limiter,
   nowMs = NOW_MS,
-  rules = selectPersistedRules(limiter.rules),
+  buckets = selectPersistedRules(limiter.rules),
 ): Uint8Array[] {
-  const source = { requestedBuckets: rules.buckets, fingerprint: FINGERPRINT, checksum: sha256() }
+  const source = { requestedBuckets: buckets, fingerprint: FINGERPRINT, checksum: sha256() }
   const writer = new SnapshotWriter(limiter, source, nowMs)
   const chunks: Uint8Array[] = []
   for (let chunk = writer.nextChunk(nowMs); chunk !== undefined; chunk = writer.nextChunk(nowMs)) {
@@ -104,8 +102,6 @@ describe('a snapshot', () => {
       const file = Buffer.concat(takeSnapshot(group.limiters[0] as Limiter, group.nowMs))
       group.play(after)
       const snapshot = read(file, group.nowMs)
-      // The simulated group may have run for longer than counts are kept.
-      if (snapshot.type === 'refused') return expect(snapshot.reason).toBe('stale')
       const before = group.live(1)
       mergeSnapshot(group.limiters[1] as Limiter, snapshot, group.nowMs)
       const once = group.live(1)
@@ -119,7 +115,7 @@ describe('a snapshot', () => {
   test('contains at least the counts that each key had when it was started', () => {
     const limiter = limiterOf([SLOW], 'n1', { keysMax: 4_096, numbersMax: 200 })
     for (let key = 0; key < 500; key++) take(limiter, `k${key}`, 2)
-    const { buckets } = selectPersistedRules(limiter.rules)
+    const buckets = selectPersistedRules(limiter.rules)
     const source = { requestedBuckets: buckets, fingerprint: FINGERPRINT, checksum: sha256() }
     const writer = new SnapshotWriter(limiter, source, NOW_MS)
     const body: Uint8Array[] = []
@@ -147,10 +143,10 @@ describe('a snapshot', () => {
   test('ignores expired slices and other rules', () => {
     const limiter = limiterOf([SLOW])
     take(limiter, 'old', 5)
-    const laterMs = NOW_MS + spanMs - 60_000
+    const laterMs = NOW_MS + 24 * 3_600_000 - 60_000
     take(limiter, 'new', 5, laterMs)
     const file = Buffer.concat(takeSnapshot(limiter, laterMs))
-    const muchLaterMs = NOW_MS + spanMs + 60_000
+    const muchLaterMs = NOW_MS + 24 * 3_600_000 + 60_000
     const next = limiterOf([SLOW], 'n1', { incarnation: 2 })
     mergeSnapshot(next, read(file, muchLaterMs), muchLaterMs)
     expect(liveCounts(next, ['old'], muchLaterMs)).toEqual([])
@@ -187,7 +183,7 @@ describe('a file that is not a valid snapshot for this node', () => {
     expect(read(Buffer.alloc(file.length))).toEqual({ type: 'refused', reason: 'damaged' })
   })
 
-  test('is refused with its own reason for a later version, another cluster, the future and the past', () => {
+  test('is refused with its own reason for a later version, another cluster and the future', () => {
     const later = Buffer.from(file)
     later.writeUInt32BE(2, 8)
     expect(read(later)).toEqual({ type: 'refused', reason: 'version' })
@@ -198,8 +194,7 @@ describe('a file that is not a valid snapshot for this node', () => {
     expect(read(file, NOW_MS - CLOCK_AHEAD_MS_MAX).type).toBe('read')
     const early = read(file, NOW_MS - CLOCK_AHEAD_MS_MAX - 1)
     expect(early).toEqual({ type: 'refused', reason: 'future' })
-    expect(read(file, NOW_MS + spanMs - 1).type).toBe('read')
-    expect(read(file, NOW_MS + spanMs)).toEqual({ type: 'refused', reason: 'stale' })
+    expect(read(file, 2 * NOW_MS).type).toBe('read')
   })
 
   test('is refused if it contains other frames with a correct checksum', () => {

@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
-import { mkdtemp, open, rm } from 'node:fs/promises'
+import { mkdtemp, open, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -10,6 +10,8 @@ import { DataFile } from '../../../src/base/data-file.ts'
 import { COMPACTION_RETRY_MS, EntryLog } from '../../../src/control/store/entry-log.ts'
 import { entryId, entryWrite, ID_SECRET } from '../../support/core/entries.ts'
 import { beforeEachSync } from '../../support/syncs.ts'
+
+const HOUR_MS = 3_600_000
 
 let folder: string
 let path: string
@@ -23,7 +25,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }))
 
 /** The log of one process, and what it has restored. */
-async function openLog(ageMsMax = 1_000): Promise<{ log: EntryLog; versions: EntryVersions }> {
+async function openLog(ageMsMax = HOUR_MS): Promise<{ log: EntryLog; versions: EntryVersions }> {
   const versions = new EntryVersions()
   const log = new EntryLog({
     file: new DataFile(path),
@@ -113,6 +115,44 @@ describe('the log of limits', () => {
     expect(await restoredIds()).toEqual(idsOf(1, 3))
   })
 
+  it('loses at most one record if any bit changes, and keeps the damaged file', async () => {
+    await store([])
+    const ends = [statSync(path).size]
+    for (const number of [1, 2, 3]) {
+      await store(writesOf(number))
+      ends.push(statSync(path).size)
+    }
+    const intact = readFileSync(path)
+    // The length, the checksum, and both ends of the frame. Other digits of the version are later versions.
+    const records = ends.slice(1).map((end, index) => {
+      const start = ends[index] as number
+      return [start, start + 1, start + 2, start + 3, start + 4, start + 8, end - 1]
+    })
+    for (const [number, offsets] of [[0, 13], ...records].entries()) {
+      for (const [place, offset] of offsets.entries()) {
+        for (const bit of [1, 128]) {
+          const damaged = Buffer.from(intact)
+          damaged[offset] = (damaged[offset] as number) ^ bit
+          writeFileSync(path, damaged)
+          const whole = [1, 2, 3].filter((other) => other !== number || place < 4)
+          expect(await restoredIds()).toEqual(idsOf(...whole))
+          expect(readFileSync(`${path}.rejected`)).toEqual(damaged)
+          await rm(`${path}.rejected`)
+        }
+      }
+    }
+  })
+
+  it('finds the records behind a large damaged part', async () => {
+    await store(writesOf(1))
+    const first = readFileSync(path)
+    await store(writesOf(2))
+    const second = readFileSync(path).subarray(first.length)
+    writeFileSync(path, Buffer.concat([first, Buffer.alloc(1_500_000), second]))
+    expect(await restoredIds()).toEqual(idsOf(1, 2))
+    expect(readdirSync(folder)).toEqual(['limits.log', 'limits.log.rejected'])
+  })
+
   it('says that the first part is missing, and keeps the rest', async () => {
     await store(writesOf(1, 2))
     const rest = readFileSync(path).subarray(30)
@@ -148,6 +188,23 @@ describe('over time, the log of limits', () => {
     expect(versions.table.rows).toBe(0)
     expect(readdirSync(folder)).toEqual(['limits.log', 'limits.log.stale'])
     expect(events.map(({ event }) => event)).toContain('limits_expired')
+  })
+
+  it('is used again if it only seemed that old, because the clock was wrong', async () => {
+    await store(writesOf(1))
+    vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 2 * HOUR_MS)
+    await store(writesOf(2))
+    vi.restoreAllMocks()
+    expect(events.map(({ event }) => event)).toContain('limits_expired')
+    expect(await restoredIds()).toEqual(idsOf(1, 2))
+    expect(readdirSync(folder)).toEqual(['limits.log'])
+  })
+
+  it('takes no limits from a rejected log that is older than the memory of removals', async () => {
+    await store(writesOf(1))
+    await rename(path, `${path}.rejected`)
+    utimesSync(`${path}.rejected`, 1, 1)
+    expect(await restoredIds()).toEqual([])
   })
 
   it('is written again when most of it is outdated, and keeps what arrives meanwhile', async () => {

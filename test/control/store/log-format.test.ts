@@ -9,10 +9,10 @@ it.each([
   const chunk = Buffer.alloc(1024 * 1024, 1)
   const ms = await processorMs(() => {
     const parser = new EntryLogParser()
-    for (const part of [start, ...Array.from({ length: 200 }, () => chunk)]) {
+    for (const part of [start, ...Array.from({ length: 200 }, () => chunk), Buffer.alloc(0)]) {
       expect([...parser.add(part)]).toEqual([])
     }
-    expect(parser.finish()).toBe(condition)
+    expect(parser.condition).toBe(condition)
   })
   expect(ms).toBeLessThan(1_000)
 })

@@ -258,12 +258,18 @@ const FAULTS: Readonly<Record<string, () => Promise<Repair>>> = {
     const file = join(cluster.folder, 'n3', 'slow-limits.snapshot')
     const load = repeat(100, () => check(nodeAt(2), { rule: 'per-user', keys: KEYS }))
     await within(30_000, async () => readFileSync(file).length > 0).catch(() => undefined)
-    rmSync(file, { force: true })
-    mkdirSync(join(file, 'in-the-way'), { recursive: true })
+    rmSync(`${file}.tmp`, { force: true })
+    mkdirSync(join(`${file}.tmp`, 'in-the-way'), { recursive: true })
     return async () => {
-      rmSync(file, { recursive: true })
+      rmSync(`${file}.tmp`, { recursive: true })
       await load()
     }
+  },
+  async WeirFilesDamaged() {
+    const file = join(cluster.folder, 'n3', 'slow-limits.snapshot.rejected')
+    writeFileSync(file, 'no snapshot')
+    await restart()
+    return async () => rmSync(file)
   },
   async WeirRolloutReverted() {
     const load = repeat(300, () => check(nodeAt(0), { rule: 'per-user', keys: KEYS }))

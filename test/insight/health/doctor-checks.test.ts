@@ -64,6 +64,7 @@ const PROBLEMS: [
     { refusals: [{ node: 'n3', reason: 'clock', detail: 'n3 is ahead' }] },
   ],
   ['members', 'fail', 'no room', { refusals: [{ node: 'n3', reason: 'full', detail: 'no room' }] }],
+  ['files', 'fail', 'unreadable: /data/a.rejected', { damagedFiles: ['/data/a.rejected'] }],
   ['seeds', 'warn', 'no seed leads to another node', { restartsAlone: true }],
   [
     'keyring',

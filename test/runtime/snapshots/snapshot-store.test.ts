@@ -50,9 +50,10 @@ function begin({
   fingerprint = FINGERPRINT,
   everyMs: intervalMs = 3_600_000,
   keysMax = 256,
+  rule = SLOW,
   file = new SnapshotFile(path),
 } = {}): Life {
-  const limiter = limiterOf([SLOW], 'n1', { incarnation, keysMax, numbersMax: 5_000 })
+  const limiter = limiterOf([rule], 'n1', { incarnation, keysMax, numbersMax: 5_000 })
   const metrics = createMetrics({ book: { version: '1', definitions: [], coreRules: [] } })
   const log: Life['log'] = []
   const lines = { write: (line: string) => log.push(JSON.parse(line)) }
@@ -129,7 +130,7 @@ describe('the next life of a node', () => {
     expect(liveCounts(next.limiter, ['a', 'b'], NOW_MS)).toHaveLength(2)
     check(next.limiter, 1, NOW_MS, 'a')
     await next.snapshots.close()
-    expect(readdirSync(folder)).toEqual(['snapshot'])
+    expect(readdirSync(folder)).toEqual(['snapshot', 'snapshot.former'])
   })
 
   test('is written every few seconds, too, for those that do not end in order', async () => {
@@ -176,10 +177,22 @@ describe('a snapshot that cannot be used', () => {
     await refused('foreign', { fingerprint: new Uint8Array(32) })
     await lastLife()
     await refused('future', { nowMs: NOW_MS - 60_000 })
+    expect(readdirSync(folder)).toEqual(['snapshot.rejected', 'snapshot.rejected-2'])
+  })
+
+  test('because its counts fit no table stays until a start has stored them again', async () => {
     await lastLife()
-    await refused('stale', { nowMs: NOW_MS + 24 * 3_600_000 })
-    const names = ['snapshot.rejected', 'snapshot.rejected-2', 'snapshot.stale']
-    expect(readdirSync(folder)).toEqual(names)
+    for (let start = 0; start < 2; start++) {
+      const wrong = begin({ incarnation: 2 + start, rule: { ...SLOW, name: 'other' } })
+      await wrong.snapshots.load()
+      await wrong.snapshots.close()
+    }
+    const next = begin({ incarnation: 4 })
+    await next.snapshots.load()
+    expect(liveCounts(next.limiter, ['a', 'b'], NOW_MS)).toHaveLength(2)
+    expect(readdirSync(folder)).toEqual(['snapshot', 'snapshot.former', 'snapshot.rejected'])
+    await next.snapshots.close()
+    expect(readdirSync(folder)).toEqual(['snapshot', 'snapshot.former'])
   })
 
   test('because it cannot be read at all is put aside, too', async () => {

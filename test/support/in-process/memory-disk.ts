@@ -23,6 +23,7 @@ export function useMemoryDisk(): () => void {
     access: (path: string) => void find(path),
     stat: (path: string) => ({ size: find(path).bytes.length, mtimeMs: Date.now() }),
     rm: (path: string) => void files.delete(path),
+    link: (path: string, newPath: string) => void files.set(newPath, find(path)),
     rename(path: string, newPath: string) {
       files.set(newPath, find(path))
       files.delete(path)
@@ -34,7 +35,8 @@ export function useMemoryDisk(): () => void {
       return handleOf(find(path))
     },
   }
-  const real = { access: fs.access, stat: fs.stat, rm: fs.rm, rename: fs.rename, open: fs.open }
+  const { access, stat, rm, link, rename, open } = fs
+  const real = { access, stat, rm, link, rename, open }
   for (const name of Object.keys(real) as (keyof typeof real)[]) {
     const call = async (...values: unknown[]) => {
       const calls = String(values[0]).startsWith(MEMORY_DISK) ? inMemory : real

@@ -76,6 +76,7 @@ export const StatusBody = Type.Object({
   lostCopies: optionalList(Type.String()),
   startProblem: Type.Optional(Type.Object({ cause: Type.String(), detail: Type.String() })),
   restartsAlone: Type.Optional(Type.Boolean()),
+  damagedFiles: Type.Optional(Type.Array(Type.String())),
   overshootForwards: optionalList(
     Type.Object({
       rule: Type.String(),

@@ -181,6 +181,7 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     startProblem: 'what keeps the node from joining, with a cause of rate_limiter_start_problem',
     restartsAlone:
       'the node has peers, but neither a dataDir nor a seed that leads to another node',
+    damagedFiles: 'paths of stored counts and limits that cannot be read as a whole',
     overshootForwards:
       'for each rule with overshoot: its checks in the last one to two minutes, and those that were forwarded, by reason',
     noticeableOvershoots:

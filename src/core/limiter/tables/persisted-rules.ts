@@ -10,31 +10,11 @@ import type { RuleState } from './rule-state.ts'
  */
 export const PERSISTED_RETENTION_MS_MIN = 60_000
 
-/**
- * A snapshot may contain counts of former limits, of which a node that starts does not know. They are
- * loaded for this long at least.
- */
-const FORMER_RETENTION_MS = 86_400_000
-
-/** The part of the state that belongs into a snapshot. */
-export interface PersistedRules {
-  /** All buckets of every rule with a slow limit. */
-  readonly buckets: readonly RequestedBuckets[]
-  /** How long the counts of the slowest limit are kept. */
-  readonly retentionMs: number
-}
-
-export function selectPersistedRules(rules: Iterable<RuleState>): PersistedRules {
-  const buckets: RequestedBuckets[] = []
-  let longestMs = FORMER_RETENTION_MS
-  for (const { rule, store } of rules) {
-    // The table of a limit that came with a check does not exist before its counts are loaded.
-    if (rule.acceptsLimits) longestMs = Number.MAX_SAFE_INTEGER
-    if (!hasSlowLimit(store)) continue
-    longestMs = Math.max(longestMs, retentionMs(store))
-    buckets.push({ rule: rule.name, bits: ALL_BUCKETS })
-  }
-  return { buckets, retentionMs: longestMs }
+/** The part of the state that belongs into a snapshot: all buckets of every rule with a slow limit. */
+export function selectPersistedRules(rules: readonly RuleState[]): RequestedBuckets[] {
+  return rules
+    .filter(({ store }) => hasSlowLimit(store))
+    .map(({ rule }) => ({ rule: rule.name, bits: ALL_BUCKETS }))
 }
 
 export function hasSlowLimit(table: { readonly limits: readonly Limit[] }): boolean {

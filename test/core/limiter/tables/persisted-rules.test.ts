@@ -23,9 +23,7 @@ describe('a rule', () => {
     ['has a window of 60 s', true, [limitBy(SLIDING, 9, 60_000)]],
     ['follows a calendar of minutes', true, [MINUTE]],
   ])('that %s is slow: %s', (_, isSlow, limits) => {
-    const { buckets, retentionMs } = selectPersistedRules(limiterOf([ruleOf(...limits)]).rules)
+    const buckets = selectPersistedRules(limiterOf([ruleOf(...limits)]).rules)
     expect(buckets.map(({ rule }) => rule)).toEqual(isSlow ? ['rule'] : [])
-    // A snapshot may contain slower limits that the rule had before.
-    expect(retentionMs).toBe(24 * 3_600_000)
   })
 })
