@@ -149,7 +149,10 @@ const fault = variants(
     pause: { node, forMs: ms, suspendsMachine: Optional(flag) },
     slow: { node, inputMs: ms, cores: Optional(cores), forMs: ms },
     clog: { from: node, to: node, forMs: ms },
-    split: { sides: list('a list of lists of nodes', list('a list of nodes', node)) },
+    split: {
+      sides: list('a list of lists of nodes', list('a list of nodes', node)),
+      rejectsAfterMs: Optional(ms),
+    },
     'cut-one-way': { from: node, to: node },
     cut: { a: node, b: node },
     heal: {},

@@ -10,6 +10,7 @@ import { DialQueue, type DialTurn } from './dial-queue.ts'
 import { DirectHandshake, type DirectHandshakeOptions, readBytes } from './direct-handshake.ts'
 import type { Links } from './links.ts'
 import type { SharedPort } from './shared-port.ts'
+import { Witness } from './witness.ts'
 
 export interface DirectLinksDependencies {
   readonly self: NodeId
@@ -46,6 +47,7 @@ const [REFUSED, LINKED] = [0, 1]
  *     A → D  greeting       D stops here if it has a link to A
  *     D → A  greeting
  *     A → D  linked         or refused
+ *     D → A  token          on a second connection: see `Witness`
  *
  * If two nodes dial each other at the same time, both keep the socket that the one with the lower id
  * has dialled.
@@ -174,7 +176,7 @@ export class DirectLinks {
       socket.write(greeting)
       const [answer] = await readBytes(socket, 1)
       if (answer === LINKED && keys.admit(peer, handshake.secret))
-        links.addDirect(peer, socket, version)
+        links.addDirect(peer, socket, version, Witness.dial(socket))
       else socket.destroy()
       return peer
     } finally {
@@ -193,7 +195,7 @@ export class DirectLinks {
   }
 
   async #answer(handshake: DirectHandshake, socket: TLSSocket): Promise<void> {
-    const { self, links, keys, isAllowed, onAccepted } = this.#dependencies
+    const { self, links, keys, isAllowed, onAccepted, sharedPort } = this.#dependencies
     await links.waitForStart()
     socket.write(await handshake.greeting(socket, 'acceptor'))
     const { peer, version } = await handshake.readGreeting(socket, 'dialler')
@@ -208,6 +210,6 @@ export class DirectLinks {
       return
     }
     socket.write(Uint8Array.of(LINKED))
-    links.addDirect(peer, socket, version)
+    links.addDirect(peer, socket, version, Witness.accept(socket, sharedPort))
   }
 }

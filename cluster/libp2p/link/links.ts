@@ -22,6 +22,7 @@ import { PeerSocket } from './peer-socket.ts'
 import { PeerStream } from './peer-stream.ts'
 import type { SharedPort } from './shared-port.ts'
 import type { SilentPeers } from './silent-peers.ts'
+import type { Witness } from './witness.ts'
 
 export interface LinkListener {
   onLinkUp(peer: NodeId, protocolVersion: number): void
@@ -185,12 +186,13 @@ export class Links {
   }
 
   /** Makes a socket of `DirectLinks` the link to its peer, unless there is one. */
-  addDirect(peer: NodeId, socket: Duplex, version: number): void {
+  addDirect(peer: NodeId, socket: Duplex, version: number, witness: Witness): void {
     if (this.#channels.has(peer) || this.#isAborted || socket.destroyed) {
+      witness.close(true)
       socket.destroy()
       return
     }
-    this.#run(peer, new PeerSocket(socket), version)
+    this.#run(peer, new PeerSocket(socket, witness), version)
   }
 
   /** Ends the link soon if the peer has closed it, and the news was lost. */
@@ -305,17 +307,19 @@ export class Links {
         onActivity()
         this.#listener.onFrame(peer, frame)
       })
-      .then((failure) => this.#onChannelEnd(peer, failure))
+      .then((failure) => this.#onChannelEnd(peer, channel, failure))
       .catch((error) => this.#reportFailure(peer, error))
   }
 
-  #onChannelEnd(peer: NodeId, failure: Error | undefined): void {
+  #onChannelEnd(peer: NodeId, channel: PeerChannel, failure: Error | undefined): void {
     if (failure !== undefined) this.#onFault(faultOf(peer, failure))
     this.#channels.delete(peer)
     this.#silentPeers.remove(peer)
     this.#closeConnections(peer, failure ?? new Error('the stream has ended'))
     if (failure instanceof OversizeFrameError) this.#listener.onOversizedFrame(peer)
-    const isEnded = failure === undefined || ['ECONNRESET', 'EPIPE'].includes(errorCodeOf(failure))
+    const witnessed = channel instanceof PeerSocket ? channel.isClosedByPeer : undefined
+    // A reset may come from a firewall. `EPIPE` follows a FIN.
+    const isEnded = witnessed ?? (failure === undefined || errorCodeOf(failure) === 'EPIPE')
     this.#listener.onLinkDown(peer, !this.#disconnected.delete(peer) && isEnded)
   }
 

@@ -4,6 +4,7 @@ import { SEND_QUEUE_BYTES_MAX } from '../resource-limits.ts'
 import { encodeFrame, FrameDecoder, type FrameKind, KEEPALIVE } from './frame-codec.ts'
 import { Keepalive } from './keepalive.ts'
 import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
+import { Witness } from './witness.ts'
 
 const NO_FRAMES: Iterable<Uint8Array> = []
 const RESOLVED = Promise.resolve()
@@ -15,7 +16,10 @@ export class PeerSocket implements PeerChannel {
     (error) => this.abort(error),
     'on-demand',
   )
+  /** What the `Witness` says, when `run` has ended. */
+  isClosedByPeer: boolean | undefined
   readonly #socket: Duplex
+  readonly #witness: Witness
   readonly #closed: Promise<void>
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
   /** Frames that were read but not delivered yet. */
@@ -26,7 +30,8 @@ export class PeerSocket implements PeerChannel {
   #isCorked = false
   #pauseTimer: NodeJS.Timeout | undefined
 
-  constructor(socket: Duplex) {
+  constructor(socket: Duplex, witness = new Witness()) {
+    this.#witness = witness
     this.#socket = socket
     this.#closed = new Promise((resolve) => {
       socket.once('close', () => {
@@ -35,7 +40,7 @@ export class PeerSocket implements PeerChannel {
         resolve()
       })
     })
-    socket.on('error', (error) => this.abort(error))
+    socket.on('error', (error) => this.#destroy(error))
   }
 
   get queuedBytes(): number {
@@ -67,15 +72,23 @@ export class PeerSocket implements PeerChannel {
       this.#deliverFrames()
     })
     await this.#closed
+    this.isClosedByPeer = await this.#witness.isClosedByPeer()
+    this.#witness.close(true)
     return this.#failure
   }
 
   async close(): Promise<void> {
+    this.#witness.close(false)
     this.#socket.end()
     await this.#closed
   }
 
   abort(error: Error | undefined): void {
+    this.#witness.close(error !== undefined)
+    this.#destroy(error)
+  }
+
+  #destroy(error: Error | undefined): void {
     this.#isOpen = false
     this.#failure ??= error
     this.#socket.destroy()

@@ -22,8 +22,9 @@ export class EvidenceSources {
   }
 
   onLinkChange(peer: NodeId, change: LinkChange, nowMs: number): void {
-    if (change.type === 'connection-refused') this.#membership.onConnectionRefused(peer, nowMs)
-    else if (change.type === 'link-up') this.#closedLinks.onLinkUp(peer)
+    if (change.type === 'connection-refused') {
+      if (this.#closedLinks.has(peer)) this.#membership.onConnectionRefused(peer, nowMs)
+    } else if (change.type === 'link-up') this.#closedLinks.onLinkUp(peer)
     else if (change.isClosedByPeer) this.#closedLinks.onClosedByPeer(peer, nowMs)
   }
 

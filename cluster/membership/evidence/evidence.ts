@@ -12,7 +12,7 @@ interface Properties {
  * because the order is on the wire, and a source in `evidence-sources.ts`.
  */
 export const EVIDENCE = {
-  /** Its host refuses connections to its port. That comes so soon that frames may still be under way. */
+  /** It has closed its link, and its host refuses connections. That comes so soon that frames may still be under way. */
   refused: { survivesContact: true, isRemoval: false, needsCompleteName: false },
   /** It has closed its links, and has not come back. */
   closed: { survivesContact: false, isRemoval: false, needsCompleteName: false },

@@ -53,7 +53,12 @@ export type FaultAction =
       readonly forMs: number
     }
   /** Nothing passes between nodes of different sides. */
-  | { readonly type: 'split'; readonly sides: readonly (readonly NodeId[])[] }
+  | {
+      readonly type: 'split'
+      readonly sides: readonly (readonly NodeId[])[]
+      /** After this time, a firewall resets the links between the sides, and refuses new connections. */
+      readonly rejectsAfterMs?: number
+    }
   /** Nothing passes from one node to another. The opposite direction stays open. */
   | { readonly type: 'cut-one-way'; readonly from: NodeId; readonly to: NodeId }
   /** Nothing passes between two nodes. */

@@ -60,7 +60,7 @@ export function injectFault(world: FaultTarget, fault: Fault): void {
       network.clog(fault.from, fault.to, fault.forMs)
       break
     case 'split':
-      cutBetweenSides(network, fault.sides)
+      cutBetweenSides(world, fault)
       break
     case 'cut-one-way':
       network.cutOneWay(fault.from, fault.to)
@@ -115,10 +115,20 @@ function slowDown(
   })
 }
 
-function cutBetweenSides(network: Network, sides: readonly (readonly NodeId[])[]): void {
+function cutBetweenSides(
+  world: FaultTarget,
+  { sides, rejectsAfterMs }: Extract<Fault, { readonly type: 'split' }>,
+): void {
+  const { network } = world
   sides.forEach((side, index) => {
     for (const other of sides.slice(index + 1)) {
-      for (const a of side) for (const b of other) network.cut(a, b)
+      for (const a of side) {
+        for (const b of other) {
+          network.cut(a, b)
+          if (rejectsAfterMs !== undefined)
+            world.scheduleAt(world.nowMs + rejectsAfterMs, () => network.reject(a, b))
+        }
+      }
     }
   })
 }

@@ -48,6 +48,8 @@ export interface Fabric {
 const CONTROL_BYTES = 40
 /** A turn of a process that starts a dial. */
 const TURN_MS = 2
+/** Until a firewall has refused a dial. */
+const REJECTION_MS = 1
 
 /** One connection. Its two ends open and close at different times. */
 interface Link {
@@ -157,7 +159,13 @@ export class Endpoint implements Transport {
     if (link === undefined) return
     this.#close(link)
     this.#fabric.scheduleAfter(0, () => this.#notify((listener) => listener.onLinkDown(peer)))
-    this.#reset(link)
+    this.#reset(link, true)
+  }
+
+  /** The link ends at this node, although the peer has not closed it. */
+  resetLinkTo(peer: NodeId): void {
+    const link = this.#links.get(peer)
+    if (link !== undefined) this.#onLinkReset(link, false)
   }
 
   close(): void {
@@ -165,7 +173,7 @@ export class Endpoint implements Transport {
     this.isAlive = false
     this.mesh.leave()
     for (const link of [...this.#links.values()]) {
-      this.#reset(link)
+      this.#reset(link, true)
       this.#close(link)
     }
   }
@@ -200,7 +208,9 @@ export class Endpoint implements Transport {
     if (!isWanted || this.#links.has(peer) || this.#dialling.has(peer)) return
     if (this.#fabric.host(peer) === undefined) return
     this.#dialling.add(peer)
-    this.#sendControl(this.self, peer, () => this.#onDialRequest(peer))
+    if (this.#fabric.path(this.self, peer).isRejected)
+      this.#fabric.scheduleAfter(REJECTION_MS, () => this.#onDialRefused(peer))
+    else this.#sendControl(this.self, peer, () => this.#onDialRequest(peer))
   }
 
   /** The first packet of the handshake has arrived at the peer's host. */
@@ -277,16 +287,19 @@ export class Endpoint implements Transport {
     this.#deliver(peerOf(link, this).self, frame)
   }
 
-  #reset(link: Link): void {
+  /** `isClosed`: this end closes the link. Otherwise its host answers a packet for a link that it lacks. */
+  #reset(link: Link, isClosed = false): void {
     const peer = peerOf(link, this)
-    this.#fabric.sendPacket(pathFrom(link, this), CONTROL_BYTES, () => peer.#onLinkReset(link))
+    this.#fabric.sendPacket(pathFrom(link, this), CONTROL_BYTES, () =>
+      peer.#onLinkReset(link, isClosed),
+    )
   }
 
-  #onLinkReset(link: Link): void {
+  #onLinkReset(link: Link, isClosedByPeer: boolean): void {
     if (!this.#hasLink(link)) return
     const peer = peerOf(link, this).self
     this.#close(link)
-    this.#notify((listener) => listener.onLinkDown(peer, true))
+    this.#notify((listener) => listener.onLinkDown(peer, isClosedByPeer))
     this.#dial(peer)
   }
 

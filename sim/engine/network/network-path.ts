@@ -19,6 +19,8 @@ export class NetworkPath {
   bytesPerMs: number
   /** No packet arrives before this time. Then all delayed packets arrive at once, in order. */
   cloggedUntilMs = 0
+  /** Whether a firewall refuses connections on this path. That ends with its cut. */
+  isRejected = false
   #isOpen = true
   /**
    * The next packet to arrive. It has its own field because most of a million paths carry one
@@ -83,6 +85,7 @@ export class NetworkPath {
   heal(): number {
     const heldArrivals = this.#heldArrivals
     this.#isOpen = true
+    this.isRejected = false
     this.#heldArrivals = 0
     return heldArrivals
   }

@@ -139,6 +139,19 @@ export class Network implements Fabric {
     this.#hosts.get(from)?.mesh.invalidate()
   }
 
+  /** The cut between two nodes becomes a firewall that rejects: it resets their link, and refuses dials. */
+  reject(a: NodeId, b: NodeId): void {
+    for (const [from, to] of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      const path = this.path(from, to)
+      if (path.isOpen) continue
+      path.isRejected = true
+      this.#hosts.get(from)?.resetLinkTo(to)
+    }
+  }
+
   /** Cuts a host off from all other hosts. */
   isolate(id: NodeId): void {
     for (const other of this.#hosts.keys()) if (other !== id) this.cut(id, other)

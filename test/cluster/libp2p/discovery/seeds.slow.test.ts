@@ -104,8 +104,8 @@ test('a seed is not dialled if the node there has already connected', async () =
   vi.useRealTimers()
   await until('a has connected for gossipsub', () => toB.connections >= 2)
   await sleep(2 * DIAL_DELAY_MS)
-  // The link, and a connection of libp2p.
-  expect([toB.connections, toA.connections]).toEqual([2, 0])
+  // The link, its witness, and a connection of libp2p.
+  expect([toB.connections, toA.connections]).toEqual([3, 0])
   for (const detour of [toA, toB]) detour.close()
 })
 

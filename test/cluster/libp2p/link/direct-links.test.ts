@@ -80,6 +80,28 @@ test('two nodes that dial each other keep one link, which also carries their fir
   )
 })
 
+test.each([
+  ['its process ends with unread frames', 'destroy', true],
+  ['a firewall rejects all packets', 'resetAndDestroy', false],
+] as const)('a link that is reset because %s: the witness tells', async (_, end, isClosed) => {
+  const [a, b] = [await start('a'), await start('b')]
+  const closings: boolean[] = []
+  const onLinkDown = (_peer: unknown, isClosedByPeer: boolean) => closings.push(isClosedByPeer)
+  Object.assign(a.heard, { needsBroadcasts: () => false, onLinkDown })
+  const { host, port } = parsePeerAddress(b.transport.addresses[0] as string)
+  const sockets: Socket[] = []
+  const front = await serve((socket) => {
+    sockets.push(socket)
+    socket.pipe(connect({ host, port }).on('error', () => undefined)).pipe(socket)
+  })
+  a.transport.addPeer(b.transport.self, [`/ip4/127.0.0.1/tcp/${front}`])
+  await until('the witness has sent its token', () => sockets[1]?.bytesRead === TOKEN_BYTES)
+  sockets[0]?.resetAndDestroy()
+  sockets[1]?.[end]()
+  await until('the link has ended', () => closings.length > 0)
+  expect(closings[0]).toBe(isClosed)
+})
+
 /** Returns how long a late node needs until it has three of them again. */
 async function loseLinks(count: number): Promise<number> {
   const node = await start('node')
