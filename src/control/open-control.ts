@@ -79,14 +79,6 @@ export async function openControl(
   const hashesKeys = options.limitKeys === 'hash'
   const limits = new ManagedLimits(file, { store, log, nowMs, ids, hashesKeys })
   const previousRelease = new PreviousRelease(driver)
-  limits.start((book) => previousRelease.changeRules(book))
-  await limits.load()
-  store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits, driver.book)))
-
-  const rollouts = new Rollouts({ limits, replica, log })
-  await limits.useCanaries(rollouts)
-  registerRolloutMetrics(metrics.registry, () => rollouts.figures)
-
   const adaptiveLimits = new AdaptiveLimits({
     membership: replica.membership,
     queries,
@@ -95,6 +87,17 @@ export async function openControl(
     book: () => limits.book,
     apply: (adaptations) => modifiers.adapt(adaptations),
   })
+  limits.start((book) => {
+    previousRelease.changeRules(book)
+    adaptiveLimits.changeRules(book)
+  })
+  await limits.load()
+  store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits, driver.book)))
+
+  const rollouts = new Rollouts({ limits, replica, log })
+  await limits.useCanaries(rollouts)
+  registerRolloutMetrics(metrics.registry, () => rollouts.figures)
+
   driver.onTick((tickMs) => adaptiveLimits.tick(tickMs))
   registerAdaptiveMetrics(metrics.registry, () => adaptiveLimits.list())
 

@@ -101,6 +101,11 @@ export class AdaptiveLimits {
     dependencies.queries.answer(ADAPTIVE_LIMIT, (question) => this.#answer(question))
   }
 
+  /** Call it before the first check under other rules, because a new counter has no adaptation yet. */
+  changeRules(book: RuleBook): void {
+    this.#presentRules(book)
+  }
+
   report({ rule, requests }: LoadReport): Rejection | undefined {
     const controller = this.#presentRules().get(rule)
     if (controller === undefined) return this.unknownRuleRejection(rule)
@@ -188,7 +193,7 @@ export class AdaptiveLimits {
   }
 
   #apply(): void {
-    const { apply, book, nowMs } = this.#dependencies
+    const { apply, nowMs } = this.#dependencies
     const byRule = new Map<string, Adaptation>()
     for (const rule of this.#rules.values()) {
       byRule.set(rule.name, adaptationOf(rule.adapt, rule.state, nowMs()))
@@ -196,7 +201,7 @@ export class AdaptiveLimits {
     }
     // The counter with the name of a rule also answers while it is idle: see `FormerCounters.standIn`.
     const adaptations = new Map(byRule)
-    for (const { name } of book().coreRules) {
+    for (const { name } of this.#book?.coreRules ?? []) {
       const adaptation = byRule.get(ruleNameOf(name))
       if (adaptation !== undefined) adaptations.set(name, adaptation)
     }
@@ -214,8 +219,7 @@ export class AdaptiveLimits {
    * Returns the adaptive rules in force. After a change of the rules, those that remain keep their
    * state.
    */
-  #presentRules(): ReadonlyMap<string, AdaptiveRule> {
-    const book = this.#dependencies.book()
+  #presentRules(book = this.#dependencies.book()): ReadonlyMap<string, AdaptiveRule> {
     if (book === this.#book) return this.#rules
     const former = this.#rules
     this.#book = book
