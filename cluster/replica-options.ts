@@ -15,8 +15,6 @@ export interface ReplicaDependencies {
   readonly decide: RequestRouterDependencies['decide']
   readonly allotments: AllotmentHandler
   readonly random: Random
-  /** Whether a rule has the policy `closed` or `share` at present. */
-  readonly hasStrictRule: () => boolean
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined
 }

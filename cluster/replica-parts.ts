@@ -92,7 +92,7 @@ function createMemberParts(
   const { state, random } = dependencies
   const { gossipIntervalMs, forwardTimeoutMs, description } = options
   const [outbox, load] = [new Outbox(), new Load()]
-  const membership = createMembership(self, dependencies, options, nowMs)
+  const membership = createMembership(self, options, nowMs)
   const peerMetadata = new PeerMetadataTable(description, membership, outbox)
   const regions = new Regions(membership, peerMetadata)
   const { incarnation } = self

@@ -83,14 +83,14 @@ export interface TransportListener {
   onLinkUp(peer: NodeId, protocolVersion: number): void
   /**
    * The stream is closed. The peer may have died, or the network may be partitioned.
-   * `isClosedByPeer`: this node has not closed it, neither on purpose nor after a timeout.
+   * `isClosedByPeer`: the peer's system has closed it in order. A reset or a timeout does not show that.
    */
   onLinkDown(peer: NodeId, isClosedByPeer?: boolean): void
   /** The name of a seed has got a complete answer. Returns whether to ask again soon. */
   onSeedListing?(listing: SeedListing): boolean
   /**
-   * The peer's host refused a connection, so no process listens at the peer's address any more.
-   * This confirms that the peer is dead.
+   * A connection to the peer was refused: by its host, because no process listens any more, or by a
+   * firewall.
    */
   onConnectionRefused(peer: NodeId): void
   /** False while lost broadcasts do no harm. Default: true. */
@@ -115,10 +115,8 @@ export interface SeedListing {
   readonly name: string
   /** The nodes that have last answered at them, or announce them. This node may be one of them. */
   readonly nodes: readonly NodeId[]
-  /** Addresses that neither answer nor refuse connections. */
+  /** Addresses at which no node answers. */
   readonly silentAddresses: number
-  /** Addresses that refuse connections. Default: 0. */
-  readonly refusingAddresses?: number
 }
 
 /** Additional methods of a transport that finds peers by itself. */

@@ -308,7 +308,6 @@ class Libp2pAdapter implements Libp2pTransport {
       ownAddresses,
       onListing: (listing) => this.#listener?.onSeedListing?.(listing) ?? false,
       dialler: this.#dialler,
-      refusalCheck,
       redialLoop: this.#redialLoop,
       multicast: this.#multicast,
       dialKind: (members, addresses) => this.#knownPeers.dialKind(members, addresses),

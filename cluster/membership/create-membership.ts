@@ -1,12 +1,11 @@
 import type { MemberRecord } from '../message.ts'
-import type { ReplicaDependencies, ReplicaOptions } from '../replica-options.ts'
+import type { ReplicaOptions } from '../replica-options.ts'
 import { ClusterMode } from './cluster-mode.ts'
 import { EvidenceRules } from './evidence/evidence-rules.ts'
 import { Membership } from './membership.ts'
 
 export function createMembership(
   self: MemberRecord,
-  { hasStrictRule }: ReplicaDependencies,
   options: ReplicaOptions,
   nowMs: number,
 ): Membership {
@@ -15,6 +14,6 @@ export function createMembership(
   return new Membership(self, gossipIntervalMs, nowMs, {
     forgetAfterMs,
     mode: new ClusterMode({ copies, hasRegions }),
-    evidenceRules: new EvidenceRules(options, hasStrictRule),
+    evidenceRules: new EvidenceRules(options),
   })
 }

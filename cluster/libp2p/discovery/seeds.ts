@@ -7,7 +7,6 @@ import type { DialKind, Dialler, DialOutcome } from './dialler.ts'
 import type { MulticastDiscovery } from './multicast.ts'
 import { type Answer, FAMILIES, type Family } from './name-resolver.ts'
 import type { AttemptOutcome, RedialLoop } from './redial-loop.ts'
-import type { RefusalCheck } from './refusal-check.ts'
 import { canResolveToOthers, formatSeedAddress, type SeedAddress } from './seed-address.ts'
 
 type DiallableSeedAddress = Exclude<SeedAddress, { readonly type: 'multicast' }>
@@ -41,7 +40,6 @@ export interface SeedsDependencies {
   /** See `TransportListener.onSeedListing`. */
   readonly onListing: (listing: SeedListing) => boolean
   readonly dialler: Dialler
-  readonly refusalCheck: RefusalCheck
   readonly redialLoop: RedialLoop
   readonly multicast: MulticastDiscovery
   /** How to dial an address that these members announce. `addresses`: how many its seed has. */
@@ -175,20 +173,16 @@ export class Seeds {
       dropOtherIps(seed.ips, seed.memberIps)
     }
     const silent: string[] = []
-    const refused: string[] = []
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
       const outcome = ownIps.has(ip) ? 'self' : await this.#dial(seed, ip, signal)
       // A split has ended. The other links may take so long that this answer of the name is outdated.
       if (outcome === 'returned' && canFindMore) return 'poll'
-      if (outcome === 'failed') silent.push(ip)
-      if (outcome === 'refused') refused.push(ip)
+      // A node may run behind a firewall that refuses.
+      if (outcome === 'failed' || outcome === 'refused') silent.push(ip)
     }
     if (canFindMore && isComplete && resolved.length > 0) {
-      const { refusalCheck } = this.#dependencies
-      if (refused.length > 0 && !(await refusalCheck.confirm(refused)))
-        silent.push(...refused.splice(0))
-      if (!signal.aborted && this.#report(seed, silent, refused)) return 'recheck'
+      if (!signal.aborted && this.#report(seed, silent)) return 'recheck'
     }
     if (canFindMore) return this.#isLinked(seed) ? 'poll' : 'retry'
     // The addresses of a name can change. An IP address of this node stays its own.
@@ -196,7 +190,7 @@ export class Seeds {
   }
 
   /** Returns whether the name should be looked up again soon. */
-  #report(seed: Seed, silent: readonly string[], refused: readonly string[]): boolean {
+  #report(seed: Seed, silent: readonly string[]): boolean {
     const { key, ips, ownIps, peersByIp } = seed
     const { self, peersAt, onListing } = this.#dependencies
     const own = ips.filter((ip) => ownIps.has(ip))
@@ -206,7 +200,6 @@ export class Seeds {
       name: key,
       nodes: [...peersByIp.values(), ...silent.flatMap(peersAt), ...(own.length > 0 ? [self] : [])],
       silentAddresses: silent.filter(isInOwnFamily).length,
-      refusingAddresses: refused.filter(isInOwnFamily).length,
     })
   }
 

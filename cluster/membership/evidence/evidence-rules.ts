@@ -10,8 +10,8 @@ export interface EvidenceOptions {
 
 /**
  * Decides what evidence is worth. In Docker Swarm or with Consul, a name lists only reachable nodes, so
- * each side of a split finds the other one unlisted. If a rule promises that its limit holds, a name
- * therefore counts only if the operator has said that it lists all nodes. Otherwise this node doubts
+ * each side of a split finds the other one unlisted. A name therefore
+ * counts only if the operator has said that it lists all nodes. Otherwise this node doubts
  * the evidence, and the member is only `presumed ended`.
  *
  * That applies to a majority, too. If 3 of 5 nodes dropped the other 2, and one of the 3 then changed
@@ -19,12 +19,9 @@ export interface EvidenceOptions {
  */
 export class EvidenceRules {
   readonly #options: EvidenceOptions
-  readonly #hasStrictRule: () => boolean
 
-  /** `hasStrictRule`: whether a rule has the policy `closed` or `share` at present. */
-  constructor(options: EvidenceOptions = {}, hasStrictRule = () => false) {
+  constructor(options: EvidenceOptions = {}) {
     this.#options = options
-    this.#hasStrictRule = hasStrictRule
   }
 
   ignores(kind: Evidence): boolean {
@@ -33,7 +30,6 @@ export class EvidenceRules {
 
   accepts(kind: Evidence): boolean {
     if (this.ignores(kind)) return false
-    if (!EVIDENCE[kind].needsCompleteName || this.#options.seedsListAllNodes === true) return true
-    return !this.#hasStrictRule()
+    return !EVIDENCE[kind].needsCompleteName || this.#options.seedsListAllNodes === true
   }
 }

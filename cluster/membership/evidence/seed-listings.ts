@@ -71,17 +71,14 @@ export class SeedListings {
   }
 
   #showsEnd(listing: SeedListing, id: NodeId, nowMs: number): boolean {
-    const { nodes, silentAddresses, refusingAddresses = 0 } = listing
+    const { nodes, silentAddresses } = listing
     const membership = this.#membership
     if (!membership.hasMissedHeartbeat(id, nowMs)) return false
     const startMs = (of: NodeId) => startOfIncarnation(membership.record(of)?.incarnation ?? 0)
     const isFresh =
       nowMs - startMs(id) >= DNS_STALE_MS || nodes.some((other) => startMs(other) > startMs(id))
     const unreachable = membership.unreachable(nowMs)
-    // If a refusal proves nothing, a node may run behind an address that refuses.
-    const doubted = membership.evidenceRules.ignores('refused') ? refusingAddresses : 0
-    const reachesAll =
-      silentAddresses + doubted === 0 && !nodes.some((other) => unreachable.has(other))
+    const reachesAll = silentAddresses === 0 && !nodes.some((other) => unreachable.has(other))
     return isFresh && (reachesAll || !unreachable.has(id))
   }
 }

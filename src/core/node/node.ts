@@ -3,7 +3,6 @@ import { EARLY_FLUSH_BURST_SHARE } from '../../../cluster/gossip/gossip-schedule
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import type { Action, Message, TraceContext } from '../../../cluster/message.ts'
 import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/outbox.ts'
-import { isStrict } from '../../../cluster/partition/partition-policy.ts'
 import type { Random } from '../../../cluster/random.ts'
 import { Replica } from '../../../cluster/replica.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
@@ -120,7 +119,6 @@ export class Node {
         transfer: (...keys) => this.allotments.transfer(...keys),
       },
       random,
-      hasStrictRule: () => this.limiter.rules.some(({ rule }) => isStrict(rule.onPartition)),
       isCongested: options.isCongested,
     }
     this.replica = new Replica(self, dependencies, options, nowMs)

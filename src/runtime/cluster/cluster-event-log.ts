@@ -61,7 +61,7 @@ export function recordClusterEvent(
     case 'evidence_doubted':
       log.warn(
         { event: 'evidence_doubted', id: event.id, name: event.name, evidence: event.evidence },
-        'this member has left the name of the seeds, but keeps its share under on_partition closed and share: if it has ended, run weir cluster forget; if the name also lists nodes that are cut off, set --seeds-list-all-nodes true',
+        'this member has left the name of the seeds, but may still run, so answers are partitioned: if it has ended, run weir cluster forget; if the name also lists nodes that are cut off, set --seeds-list-all-nodes true',
       )
       break
     case 'ring_changed':

@@ -41,7 +41,7 @@ describe('a split in which the name lists only reachable nodes', () => {
   test.each([
     ['closed', {}, ['30 partitioned', '0 partitioned']],
     ['share', {}, ['20 partitioned', '10 partitioned']],
-    ['fair', {}, ['30 exact', '30 exact']],
+    ['fair', {}, ['30 partitioned', '30 partitioned']],
     ['fair', { ignoreEvidence: ['unlisted'] }, ['30 partitioned', '30 partitioned']],
     ['closed', { seedsListAllNodes: true }, ['30 exact', '30 exact']],
   ] as const)('under %s with %j admits %j', (policy, options, expected) => {
@@ -77,22 +77,19 @@ describe('a split in which the name lists only reachable nodes', () => {
 })
 
 test.each([
-  [[], '30 exact'],
-  [['refused'], '0 partitioned'],
-] as const)(
-  'a lone node that ignores %j admits %s if all other addresses of the name refuse',
-  (ignoreEvidence, expected) => {
-    const evidence = () => ({ seedsListAllNodes: true, ignoreEvidence })
-    const cluster = settledCluster({ rules: [ruleOf('closed')], evidence })
-    lookUp(cluster, cluster.ids)
-    for (const id of [n1, n2]) cluster.network.cut(id, n3)
-    cluster.advance(30_000)
-    const listing = { name: 'tasks.weir', nodes: [n3], silentAddresses: 0, refusingAddresses: 2 }
-    for (let answer = 0; answer < 3; answer++)
-      cluster.node(n3).replica.evidenceSources.onListing(listing, cluster.nowMs)
-    expect(admitted(cluster, n3, 'closed')).toBe(expected)
-  },
-)
+  ['resets the links', 0],
+  ['lets the links fall silent', 8_000],
+])('a firewall that %s and refuses connections is a split', (_, silentMs) => {
+  const cluster = settledCluster({ rules: [ruleOf('share')] })
+  for (const id of [n1, n2]) cluster.network.cut(id, n3)
+  cluster.advance(silentMs)
+  for (const id of [n1, n2]) cluster.network.reject(id, n3)
+  cluster.advance(30_000)
+  expect([n1, n3].map((id) => admitted(cluster, id, 'share'))).toEqual([
+    '20 partitioned',
+    '10 partitioned',
+  ])
+})
 
 test.each([
   [['refused'], 'ended'],

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ClosedLinks } from '../../../cluster/membership/evidence/closed-links.ts'
+import { EvidenceRules } from '../../../cluster/membership/evidence/evidence-rules.ts'
 import { SeedListings } from '../../../cluster/membership/evidence/seed-listings.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
 import { incarnationAt, type NodeId } from '../../../crdt/node-id.ts'
@@ -10,7 +11,9 @@ import { memberRecord, n1, n2, n3 } from '../../support/core/nodes.ts'
 function threeNodes(ageMs = 60_000) {
   const record = (id: NodeId) =>
     memberRecord(id, 'active', { incarnation: incarnationAt(NOW_MS - ageMs, 0) })
-  const membership = new Membership(record(n1), 500, NOW_MS)
+  const membership = new Membership(record(n1), 500, NOW_MS, {
+    evidenceRules: new EvidenceRules({ seedsListAllNodes: true }),
+  })
   const closedLinks = new ClosedLinks(membership)
   const listings = new SeedListings(membership, () => undefined)
   let nowMs = NOW_MS

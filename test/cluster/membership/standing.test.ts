@@ -87,7 +87,7 @@ test('a member that was cut off earlier stays ended while its link is open', () 
   const absence = { id, forMs: 5_000, deadForMs: 0, evidence: [], vote }
   table.mergeAbsence(memberRecord(id, 'dead'), absence, NOW_MS)
   table.onLinkUp(id, NOW_MS)
-  table.addEvidence(id, 'unlisted', NOW_MS)
+  table.addEvidence(id, 'closed', NOW_MS)
   expect(table.standing(id)).toBe('ended')
   expect(() => table.checkInvariants(NOW_MS)).not.toThrow()
 })

@@ -120,15 +120,13 @@ test('a refusal does not count if the name of the peer may have further addresse
   await until('the refusal counts', isRefused)
 })
 
-test('an address of a seed is silent if only the proxy refuses it', async () => {
+test('an address of a seed that refuses connections is silent, because a firewall may do that', async () => {
   const { node, recorder, names, toSelf, port, peerFront } = await startBehindProxies()
   const host = 'peer.test'
   names.service('_weir._tcp.test', { host, port }, { host, port: peerFront })
+  await toSelf.start()
   node.join('srv:_weir._tcp.test')
   const listing = () => recorder.listings.findLast(({ nodes }) => nodes.includes(node.self))
   await until('the node is listed', () => listing() !== undefined)
   expect(listing()?.silentAddresses).toBe(1)
-  await toSelf.start()
-  await until('the refusal counts', () => listing()?.silentAddresses === 0)
-  expect(listing()?.refusingAddresses).toBe(1)
 })
