@@ -10,7 +10,7 @@
 export type NodeId = string & { readonly nodeId: true }
 
 /**
- * One incarnation of one node. `incarnation` is a safe integer that increases with each start of
+ * One incarnation of one node. `incarnation` is an integer that increases with each start of
  * the node.
  *
  * An actor writes two counters: its admissions, and the tokens that it gave back, whichever node
@@ -36,16 +36,24 @@ export const CORRECTOR: Actor = { node: 'restore' as NodeId, incarnation: 0 }
 export const INCARNATION_RANDOM_BITS = 12
 const RANDOM_VALUES = 2 ** INCARNATION_RANDOM_BITS
 const DEBT_ACTORS = 3
-const FIRST_DEBT_VALUE = RANDOM_VALUES - DEBT_ACTORS
-
 /**
- * The incarnation of a process that started at `startMs` (milliseconds since 1970): 41 bits of time
- * and 12 random bits, which together fit into a safe integer until the year 2039.
+ * From 7 September 2039 on, incarnations are above the safe integers, where a number has no exact low bits.
+ * So the random bits then change in steps of this size. Such numbers are exact up to `INCARNATION_MAX`.
  */
+const LATE_STEP = 256
+/** In the year 19,809. */
+export const INCARNATION_MAX = 2 ** 53 * LATE_STEP
+
+/** The distance between two values of the random bits. */
+function stepNear(incarnation: number): number {
+  return Number.isSafeInteger(incarnation) ? 1 : LATE_STEP
+}
+
+/** The incarnation of a process that started at `startMs` (milliseconds since 1970): the time, then random bits. */
 export function incarnationAt(startMs: number, randomBits: number): number {
-  return (
-    Math.floor(startMs) * RANDOM_VALUES + ((randomBits & (RANDOM_VALUES - 1)) % FIRST_DEBT_VALUE)
-  )
+  const first = Math.floor(startMs) * RANDOM_VALUES
+  const step = stepNear(first)
+  return first + ((randomBits & (RANDOM_VALUES - 1)) % (RANDOM_VALUES / step - DEBT_ACTORS)) * step
 }
 
 /**
@@ -54,8 +62,9 @@ export function incarnationAt(startMs: number, randomBits: number): number {
  * process has itself. Peers refuse a count above the limit, so a large debt needs several actors.
  */
 export function debtActorsOf({ node, incarnation }: Actor): Actor[] {
-  const first = startOfIncarnation(incarnation) * RANDOM_VALUES + FIRST_DEBT_VALUE
-  return Array.from({ length: DEBT_ACTORS }, (_, at) => ({ node, incarnation: first + at }))
+  const step = stepNear(incarnation)
+  const first = (startOfIncarnation(incarnation) + 1) * RANDOM_VALUES - DEBT_ACTORS * step
+  return Array.from({ length: DEBT_ACTORS }, (_, at) => ({ node, incarnation: first + at * step }))
 }
 
 /**
@@ -63,7 +72,7 @@ export function debtActorsOf({ node, incarnation }: Actor): Actor[] {
  * 1,365 processes of release 0.3.0 looks like such an actor, which is stricter after a limit is lowered.
  */
 export function countsDebts({ incarnation }: Actor): boolean {
-  return incarnation % RANDOM_VALUES >= FIRST_DEBT_VALUE
+  return incarnation % RANDOM_VALUES >= RANDOM_VALUES - DEBT_ACTORS * stepNear(incarnation)
 }
 
 /**
@@ -71,6 +80,7 @@ export function countsDebts({ incarnation }: Actor): boolean {
  * one only for the part of a penalty that is above the limit.
  */
 export function areActorsOfOneProcess(one: Actor, other: Actor): boolean {
+  if (!Number.isSafeInteger(one.incarnation)) return false
   const distance = one.incarnation - other.incarnation
   const isSameStart = startOfIncarnation(one.incarnation) === startOfIncarnation(other.incarnation)
   return (

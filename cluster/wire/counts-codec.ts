@@ -84,7 +84,7 @@ const SENDER_PLACEHOLDER = 0
 function decodeActor(item: FrameReader, sender: NodeId | undefined): Actor {
   const isSender = sender !== undefined && item.skipIf(SENDER_PLACEHOLDER)
   const node = isSender ? sender : (item.string(NODE_ID_BYTES_MAX) as NodeId)
-  const actor = internActor(node, item.uint())
+  const actor = internActor(node, item.incarnation())
   if (item.uint(1) === 0) return actor
   return { node: actor.node, incarnation: actor.incarnation, credit: true }
 }

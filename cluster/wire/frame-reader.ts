@@ -1,3 +1,4 @@
+import { INCARNATION_MAX } from '../../crdt/node-id.ts'
 import { utf8Length } from '../../crdt/utf8.ts'
 
 const PRINTABLE_ASCII = /^[ -~]*$/
@@ -26,6 +27,10 @@ export class FrameReader {
   /** An integer in `[0, max]`. */
   uint(max: number = Number.MAX_SAFE_INTEGER): number {
     return asUint(this.#next(), max)
+  }
+
+  incarnation(): number {
+    return this.uint(INCARNATION_MAX)
   }
 
   /** An unsigned 32-bit integer. */

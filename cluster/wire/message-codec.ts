@@ -273,7 +273,7 @@ function decodeFields(
     case 'gossip':
       return {
         type,
-        incarnation: frame.uint(),
+        incarnation: frame.incarnation(),
         sequence: frame.uint(),
         sentMs: frame.uint(),
         view: frame.uint32(),
@@ -318,7 +318,7 @@ function decodeFields(
     case 'heartbeat':
       return {
         type,
-        incarnation: frame.uint(),
+        incarnation: frame.incarnation(),
         sentMs: frame.uint(),
         view: frame.uint32(),
         needsSignOfLife: frame.boolean(),
@@ -360,7 +360,7 @@ function decodeMember(item: FrameReader): MemberRecord {
   return internRecord({
     id: item.string(NODE_ID_BYTES_MAX) as NodeId,
     name: item.string(NODE_NAME_BYTES_MAX),
-    incarnation: item.uint(),
+    incarnation: item.incarnation(),
     refutation: item.uint(REFUTATION_MAX),
     state: MEMBER_STATES[item.uint(MEMBER_STATES.length - 1)] as MemberRecord['state'],
     addresses: item.strings(MEMBER_ADDRESSES_MAX, ADDRESS_BYTES_MAX),

@@ -63,8 +63,8 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
   return {
     type: 'overshoot-sync',
     sentMs: frame.uint(),
-    incarnation: frame.uint(),
-    receiverIncarnation: frame.uint(),
+    incarnation: frame.incarnation(),
+    receiverIncarnation: frame.incarnation(),
     terms: frame.uint32(),
     epoch: frame.uint(),
     receiverEpoch: frame.uint(),

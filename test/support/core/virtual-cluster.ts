@@ -34,6 +34,7 @@ export interface VirtualClusterOptions {
   readonly nodes?: number
   readonly rules?: readonly Rule[]
   readonly seed?: number
+  readonly startMs?: number
   readonly keysMax?: number
   readonly forgetAfterMs?: number
   readonly network?: Partial<NetworkOptions>
@@ -76,7 +77,7 @@ export class VirtualCluster {
   readonly authors: NodeId[] = []
   readonly #options: VirtualClusterOptions
   readonly #lives = new Map<NodeId, Life>()
-  nowMs = START_MS
+  nowMs: number
   /** How far the time of a node is ahead. While the node runs, it may only rise. */
   readonly clockOffsetsMs = new Map<NodeId, number>()
   /** Gets what a node has just sent and reported. */
@@ -88,6 +89,7 @@ export class VirtualCluster {
 
   constructor(options: VirtualClusterOptions = {}) {
     this.#options = options
+    this.nowMs = options.startMs ?? START_MS
     const { nodes = 3, seed = 1 } = options
     this.network = new Network({
       random: seededRandom(seed),
