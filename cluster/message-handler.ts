@@ -1,7 +1,8 @@
 import type { Counts, MergeResult } from '../crdt/counts.ts'
-import type { NodeId } from '../crdt/node-id.ts'
+import { type NodeId, startOfIncarnation } from '../crdt/node-id.ts'
 import { kindOfRepair } from './anti-entropy/push.ts'
 import { handsOverAll } from './hand-over/peers-of-leaver.ts'
+import { CLOCK_AHEAD_MS_MAX } from './membership/clock-offsets.ts'
 import { isAccusation, isRingState } from './membership/member-record.ts'
 import type { Membership } from './membership/membership.ts'
 import type {
@@ -121,13 +122,16 @@ export class MessageHandler {
   }
 
   #onHeartbeat(from: NodeId, heartbeat: HeartbeatMessage, nowMs: number): void {
-    const { heartbeats, membershipSync, antiEntropy } = this.#parts
+    const { heartbeats, membershipSync, antiEntropy, clockOffsets } = this.#parts
     heartbeats.onHeartbeat(from, heartbeat, nowMs)
     const known = this.#membership.record(from)
     // The peer may have restarted since this heartbeat. Only a process that still runs answers.
     if (known !== undefined && heartbeat.incarnation < known.incarnation)
       membershipSync.onOutdatedPeer(from, nowMs)
     this.#recordHeartbeat(from, known, heartbeat, nowMs)
+    const { incarnation, sentMs, wallMs = sentMs } = heartbeat
+    if (known?.incarnation === incarnation && isRingState(known.state))
+      clockOffsets.recordVote(from, wallMs - sentMs, nowMs)
     // A running sync may have started before the loss. Start another one when it is complete.
     if (!antiEntropy.isSynced(from)) return
     if (heartbeats.hasLostGossip(from, heartbeat, nowMs)) antiEntropy.startSync(from, nowMs)
@@ -160,6 +164,7 @@ export class MessageHandler {
     this.#mergeMembers(from, sync.members, nowMs)
     this.#mergeAbsences(from, sync, nowMs)
     this.#followRefusal(from, sync, nowMs)
+    this.#tellTime(from, sync, nowMs)
     // The message is no sign of life of the later process.
     if (refusals.peers.get(from)?.own?.reason === 'identity') return
     this.#membership.recordContact(from, nowMs)
@@ -168,6 +173,15 @@ export class MessageHandler {
     if (sync.view === this.#membership.placement.view) return
     if (sync.view === EMPTY_RING_VIEW) membershipSync.onNewPeer(from, nowMs)
     else membershipSync.onViewMismatch(from, nowMs)
+  }
+
+  /** A joiner whose time may be wrong cannot wait for the next heartbeat, and a refused one gets none. */
+  #tellTime(from: NodeId, { members }: MembershipSyncMessage, nowMs: number): void {
+    const { heartbeats, refusals } = this.#parts
+    const sender = members.find(({ id }) => id === from)
+    if (sender?.state !== 'joining' || !isRingState(this.#membership.self.state)) return
+    const differs = Math.abs(startOfIncarnation(sender.incarnation) - nowMs) > CLOCK_AHEAD_MS_MAX
+    if (differs || refusals.peers.has(from)) heartbeats.sendTime(from, nowMs)
   }
 
   #followRefusal(from: NodeId, sync: MembershipSyncMessage, nowMs: number): void {

@@ -91,10 +91,13 @@ export function lowestFold(
   debts?: DebtRings,
 ): number {
   const { slicing } = counters
-  const newest = newestSlice(counters, rings, sliceAt(slicing, nowMs))
+  const current = sliceAt(slicing, nowMs)
+  const newest = newestSlice(counters, rings, current)
   const debtSinceMs = meter.sinceMs ?? Number.NEGATIVE_INFINITY
   let [level, cursorMs] = [0, 0]
-  for (let slice = oldestLive(slicing, newest); slice <= newest; slice++) {
+  for (let slice = oldestLive(slicing, current); slice <= newest; slice++) {
+    // A ring may be far ahead of the others.
+    if (slice > current) slice = Math.max(slice, oldestLive(slicing, newest))
     const tokens = counters.sum(rings, slice) - counters.sum(credits, slice)
     if (tokens <= 0) continue
     const [startMs, endMs] = [slice * slicing.sliceMs, (slice + 1) * slicing.sliceMs]

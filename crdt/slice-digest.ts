@@ -18,6 +18,11 @@ export const ALL_BUCKETS = new Uint8Array(DIGEST_BUCKETS / 8).fill(0xff)
 export const EMPTY_DIGEST = new Uint32Array(DIGEST_BUCKETS)
 
 export class SliceDigest {
+  /**
+   * The last slice with counts that a node has written well ahead of time. No digest covers them, and they
+   * have taken the positions of live slices. So equal digests prove nothing until that slice has come.
+   */
+  aheadUntilSlice = 0
   readonly #slicing: Slicing
   /** The slice that each position currently represents. */
   readonly #slices: Float64Array

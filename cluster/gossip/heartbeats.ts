@@ -44,6 +44,8 @@ export class Heartbeats {
   #wasLarge = false
   /** No further peer becomes silent before this time. */
   nextCheckMs = Number.NEGATIVE_INFINITY
+  /** How far the wall clock is ahead of this node's time. 0 if they agree. */
+  wallAheadMs = 0
 
   constructor(membership: Membership, outbox: Outbox, random: Random, fanout?: number) {
     this.#targets = new HeartbeatTargets(membership, random, fanout)
@@ -93,6 +95,11 @@ export class Heartbeats {
     return next
   }
 
+  /** For a joiner, which has to know the time before it decides. */
+  sendTime(peer: NodeId, nowMs: number): void {
+    this.#sendTo(false, [peer], nowMs)
+  }
+
   #isHeard(peer: NodeId): boolean {
     return this.#contacts.get(peer)?.isHeard === true
   }
@@ -107,6 +114,7 @@ export class Heartbeats {
       needsSignOfLife,
       gossipSequence: this.#gossipSequence,
       ...(mode.isLarge && { contacts: failureDetector.listContacts(nowMs) }),
+      ...(this.wallAheadMs !== 0 && { wallMs: Math.max(0, nowMs + this.wallAheadMs) }),
     }
     for (const peer of peers) this.#outbox.send(peer, heartbeat)
   }

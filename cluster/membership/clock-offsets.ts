@@ -5,15 +5,18 @@ import type { NodeId } from '../../crdt/node-id.ts'
  * more window.
  */
 export const CLOCK_OFFSET_WINDOW_MS = 10_000
-/**
- * Entries further in the future than this are rejected, because the clock of a node must be wrong.
- */
+/** Clocks that differ by no more than this count as right. */
 export const CLOCK_AHEAD_MS_MAX = 1_000
 /**
  * A node that has started further in the future is no member: it would outdate its next process. Lower:
  * if clocks differ by a few seconds, each start would split the cluster for a moment.
  */
 export const START_AHEAD_MS_MAX = 5_000
+/**
+ * A refused node takes the time of the members only if its wall clock differs by no more than this.
+ * Higher: the wrong date of the first node could spread to a whole cluster.
+ */
+export const ADOPTED_OFFSET_MS_MAX = 300_000
 
 /**
  * Estimates how old a frame is, by the clock of the peer that sent it. During a network partition a
@@ -32,6 +35,7 @@ export const START_AHEAD_MS_MAX = 5_000
  */
 export class ClockOffsets {
   readonly #windows = new Map<NodeId, OffsetWindow>()
+  readonly #votes = new Map<NodeId, Vote>()
 
   /** Returns how much later this frame arrived than the fastest one, in milliseconds. */
   recordFrame(peer: NodeId, sentMs: number, nowMs: number): number {
@@ -49,11 +53,46 @@ export class ClockOffsets {
     return Math.max(window.offsetMsMax, window.previousOffsetMsMax) - offsetMs
   }
 
+  /** Call it after `recordFrame` for the heartbeat of a ring member. `wallAheadMs`: of the peer's own time. */
+  recordVote(peer: NodeId, wallAheadMs: number, nowMs: number): void {
+    const timeMs = this.#timeOffsetMs(peer) ?? 0
+    this.#votes.set(peer, { atMs: nowMs, timeMs, wallMs: timeMs + wallAheadMs })
+  }
+
   /**
-   * How far the peer's clock is ahead of this node's, minus the shortest delay, by the fastest
-   * recent frame.
+   * How far the right time is ahead of this node's time, if its wall clock is ahead by `wallAheadMs`.
+   *
+   * The right time is the median of the wall clocks of all members, so a single wrong clock moves no node.
+   * With an even number, each time between the two middle ones is right, and the members keep theirs. A joiner
+   * has no vote, and takes their time. A wall clock near the result stands for it, because it has no delay.
+   */
+  rightTimeMs(wallAheadMs: number, isJoining: boolean): number {
+    const all = [...this.#votes.values()]
+    // A node that is cut off keeps the last votes. In a large cluster, the senders of heartbeats change.
+    const sinceMs = Math.max(...all.map(({ atMs }) => atMs)) - CLOCK_OFFSET_WINDOW_MS
+    const votes = all.filter(({ atMs }) => atMs >= sinceMs)
+    if (votes.length === 0) return wallAheadMs
+    const walls = votes.map(({ wallMs }) => wallMs).concat(isJoining ? [] : wallAheadMs)
+    const [earliestMs, latestMs] = middles(walls)
+    const [, keptMs] = isJoining ? middles(votes.map(({ timeMs }) => timeMs)) : [0, 0]
+    const rightMs = Math.min(latestMs, Math.max(earliestMs, keptMs))
+    return Math.abs(rightMs - wallAheadMs) > CLOCK_AHEAD_MS_MAX ? rightMs : wallAheadMs
+  }
+
+  /**
+   * For operators: how far the peer's time or its wall clock is ahead of this node's time, whichever
+   * differs more.
    */
   offsetMs(peer: NodeId): number | undefined {
+    const offsetMs = this.#timeOffsetMs(peer)
+    const vote = this.#votes.get(peer)
+    if (offsetMs === undefined || vote === undefined) return offsetMs
+    const wallMs = offsetMs + vote.wallMs - vote.timeMs
+    return Math.abs(wallMs) > Math.abs(offsetMs) ? wallMs : offsetMs
+  }
+
+  /** How far the peer's time is ahead of this node's, minus the shortest delay, by the fastest recent frame. */
+  #timeOffsetMs(peer: NodeId): number | undefined {
     const window = this.#windows.get(peer)
     return window && Math.max(window.offsetMsMax, window.previousOffsetMsMax)
   }
@@ -61,7 +100,7 @@ export class ClockOffsets {
   /** Whether at least half of the peers' clocks are ahead of this node's by about `byMs`; negative: behind. */
   areAhead(byMs: number): boolean {
     const peers = [...this.#windows.keys()]
-    const ahead = peers.filter((peer) => (this.offsetMs(peer) ?? 0) / byMs > 1 / 2)
+    const ahead = peers.filter((peer) => (this.#timeOffsetMs(peer) ?? 0) / byMs > 1 / 2)
     return ahead.length > 0 && ahead.length * 2 >= peers.length
   }
 
@@ -72,6 +111,8 @@ export class ClockOffsets {
       window.offsetMsMax -= byMs
       window.previousOffsetMsMax -= byMs
     }
+    for (const [peer, { atMs, timeMs, wallMs }] of this.#votes)
+      this.#votes.set(peer, { atMs: atMs + byMs, timeMs: timeMs - byMs, wallMs: wallMs - byMs })
   }
 
   /** The peer may have restarted with another clock. */
@@ -81,7 +122,21 @@ export class ClockOffsets {
 
   forget(peer: NodeId): void {
     this.#windows.delete(peer)
+    this.#votes.delete(peer)
   }
+}
+
+/** The two values in the middle, which are equal for an odd number. */
+function middles(values: readonly number[]): [number, number] {
+  const sorted = values.toSorted((a, b) => a - b)
+  return [sorted[(sorted.length - 1) >> 1] as number, sorted[sorted.length >> 1] as number]
+}
+
+/** How far the time and the wall clock of a member were ahead of this node's time at its last heartbeat. */
+interface Vote {
+  readonly atMs: number
+  readonly timeMs: number
+  readonly wallMs: number
 }
 
 /**

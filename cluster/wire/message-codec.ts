@@ -214,7 +214,9 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'heartbeat': {
       const { incarnation, sentMs, view, needsSignOfLife, gossipSequence } = message
       const head = [version, kind, incarnation, sentMs, view, needsSignOfLife, gossipSequence]
-      return message.contacts === undefined ? head : [...head, RESERVED, message.contacts]
+      const { contacts, wallMs } = message
+      if (wallMs !== undefined) return [...head, RESERVED, contacts ?? null, wallMs]
+      return contacts === undefined ? head : [...head, RESERVED, contacts]
     }
     case 'question':
     case 'report':
@@ -324,6 +326,7 @@ function decodeFields(
         needsSignOfLife: frame.boolean(),
         gossipSequence: frame.uint(),
         contacts: afterReservedField(frame).optional(decodeContacts),
+        wallMs: frame.optional((field) => field.uint()),
       }
     case 'question':
     case 'report':

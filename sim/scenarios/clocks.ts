@@ -41,14 +41,16 @@ const HOUR_MS = 3_600_000
 
 const clockForward: Scenario = {
   name: 'clock-forward-hour',
-  description: "the owner's clock is set forward an hour",
+  description: 'all clocks are set forward an hour',
   setting: threeNodes,
   formula: 'B: within that hour the bucket is refilled',
   bound: () => B,
-  // The owner follows only after ten seconds, because no other clock confirms the step.
-  experiment: hotKey(([node]) => ({
-    safetyMs: 15_000,
-    faults: [{ atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: HOUR_MS }],
+  // The first node follows only after ten seconds, because the time of no other one confirms the step.
+  experiment: hotKey((_, cluster) => ({
+    safetyMs: 18_000,
+    faults: nodesOf(cluster).map((node) => {
+      return { atMs: FAULT_AT_MS, type: 'clock-step', node, byMs: HOUR_MS }
+    }),
   })),
 }
 

@@ -45,8 +45,8 @@ export const COUNTING: readonly Defect[] = [
     edits: [
       {
         file: 'crdt/node-id.ts',
-        find: 'Math.floor(startMs) * RANDOM_VALUES + ((randomBits & (RANDOM_VALUES - 1)) % FIRST_DEBT_VALUE)',
-        replace: 'RANDOM_VALUES',
+        find: 'return first + ((randomBits & (RANDOM_VALUES - 1)) % (RANDOM_VALUES / step - DEBT_ACTORS)) * step',
+        replace: 'return RANDOM_VALUES',
       },
     ],
     scenarios: ['crash-and-restart', 'rolling-kill'],
@@ -121,12 +121,12 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'counts of any future slice are accepted',
     edits: [
       {
-        file: 'src/core/limiter/sync/merge-counts.ts',
-        find: 'if (last > sliceAt(limit, nowMs + this.#aheadMsMax)) {',
+        file: 'src/core/limiter/sync/future-counts.ts',
+        find: 'if (isAhead && last > latestSlice(limit, nowMs)) {',
         replace: 'if (last === Number.POSITIVE_INFINITY) {',
       },
     ],
-    scenarios: ['clocks-ahead-1200ms'],
+    scenarios: ['clock-forward-hour'],
   },
   {
     name: 'expired-slices-accepted',

@@ -396,7 +396,7 @@ export class Host {
   }
 
   #followWallClock(): void {
-    if (this.#worldMs() < this.#nextClockCheckMs) return
+    if (this.#worldMs() < this.#nextClockCheckMs && !this.node.mustFollowClock) return
     this.#nextClockCheckMs = this.#worldMs() + CLOCK_CHECK_MS
     this.node.followWallClock(this.#clock)
   }

@@ -25,9 +25,18 @@ interface TimeSource {
   now(): number
 }
 
+/** What the cluster says about a wall clock that is ahead of the node's time by `wallAheadMs`. */
+export type AskCluster = (wallAheadMs: number) => {
+  /** How far the right time is ahead of the node's. */
+  readonly behindMs: number
+  /** Whether the node jumps without further comparisons. */
+  readonly isUrgent: boolean
+}
+
 /**
- * The time of a node: wall time that never goes backwards. It runs by the monotonic clock, and
- * follows the wall clock when that was corrected or the machine was suspended:
+ * The time of a node: wall time that never goes backwards. It runs by the monotonic clock, and follows the
+ * right time when clocks were corrected or the machine was suspended. That is the time of its wall clock, unless
+ * the cluster knows better.
  *
  * - If the node's time is behind, it jumps forward.
  * - If it is ahead, it runs 2 % slower until it is right. Admitted tokens would otherwise belong to
@@ -41,14 +50,15 @@ export class DisciplinedClock {
   #timeMs: number
   #anchorMs: number
   #errorMs = 0
+  #behindMs = 0
   /** Comparisons in a row that have found this clock behind. */
   #comparisonsBehind = 0
 
-  constructor(monotonic: TimeSource, wall: TimeSource) {
+  constructor(monotonic: TimeSource, wall: TimeSource, startMs = wall.now()) {
     this.#monotonic = monotonic
     this.#wall = wall
     this.#anchorMs = monotonic.now()
-    this.#timeMs = wall.now()
+    this.#timeMs = startMs
   }
 
   nowMs(): number {
@@ -60,21 +70,27 @@ export class DisciplinedClock {
     return this.#errorMs
   }
 
+  /** The same for the right time. */
+  get behindMs(): number {
+    return this.#behindMs
+  }
+
   /**
    * Compares this clock with the wall clock. Call it about once a second. `isConfirmed`: whether the
    * clocks of peers are ahead by this time, too. Returns by how much the time jumps.
    */
-  follow(isConfirmed: (behindMs: number) => boolean): number {
+  follow(isConfirmed: (behindMs: number) => boolean, askCluster?: AskCluster): number {
     const monotonicMs = this.#monotonic.now()
     const nowMs = this.#exactMs(monotonicMs)
     const errorMs = Math.round(this.#wall.now() - nowMs)
-    const isBehind = errorMs > TOLERANCE_MS
-    this.#comparisonsBehind = isBehind ? this.#comparisonsBehind + 1 : 0
+    const { behindMs = errorMs, isUrgent = false } = askCluster?.(errorMs) ?? {}
+    this.#comparisonsBehind = behindMs > TOLERANCE_MS ? this.#comparisonsBehind + 1 : 0
     const isCertain =
+      isUrgent ||
       this.#comparisonsBehind >= COMPARISONS ||
-      (this.#comparisonsBehind >= CONFIRMED_COMPARISONS && isConfirmed(errorMs))
-    const jumpMs = isCertain ? errorMs : 0
-    const rate = errorMs < -TOLERANCE_MS ? SLOW_RATE : 1
+      (this.#comparisonsBehind >= CONFIRMED_COMPARISONS && isConfirmed(behindMs))
+    const jumpMs = isCertain ? behindMs : 0
+    const rate = behindMs < -TOLERANCE_MS ? SLOW_RATE : 1
     if (jumpMs > 0 || rate !== this.#rate) {
       this.#anchorMs = monotonicMs
       this.#timeMs = nowMs + jumpMs
@@ -82,6 +98,7 @@ export class DisciplinedClock {
       if (jumpMs > 0) this.#comparisonsBehind = 0
     }
     this.#errorMs = errorMs - jumpMs
+    this.#behindMs = behindMs - jumpMs
     return jumpMs
   }
 

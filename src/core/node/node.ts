@@ -36,11 +36,11 @@ import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { asksForUsage, usageAfter, withUsage } from './account.ts'
 import { Allotments } from './allotments/allotments.ts'
 import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
+import { ClusterTime } from './cluster-time.ts'
 import { Compactor } from './compactor.ts'
 import { answerDeadline, type CountedCheck, recordDecider } from './counted-check.ts'
 import { decideInFlight } from './decide-in-flight.ts'
 import { decideKey } from './decide-key.ts'
-import type { DisciplinedClock } from './disciplined-clock.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { estimateKey } from './key-estimate.ts'
 import { limitShare } from './limit-share.ts'
@@ -82,6 +82,7 @@ export class Node {
   readonly #remoteDecisions: RemoteDecisionCache
   readonly #answerBuilder: AnswerBuilder
   readonly #compactor: Compactor
+  readonly #clusterTime: ClusterTime
   readonly #pendingChecks: PendingChecks
   /** Events for the next `drain`. */
   readonly #fallbacks: ClusterEvent[] = []
@@ -131,6 +132,7 @@ export class Node {
     this.heardRefusals = this.#remoteDecisions.heard
     this.overshoot = new Overshoot(this, gossipIntervalMs)
     this.shutdown = new Shutdown(this.replica, this.overshoot.sync)
+    this.#clusterTime = new ClusterTime(this.replica)
     this.#compactor = new Compactor(this.limiter, this.replica, options.compactAfterMs)
     this.#answerBuilder = new AnswerBuilder(self, this.replica, this.modifiers, gossipIntervalMs)
     this.#pendingChecks = new PendingChecks(this, this.#remoteDecisions, this.#answerBuilder)
@@ -364,15 +366,14 @@ export class Node {
     this.overshoot.sync.receive(from, message, nowMs)
   }
 
-  /**
-   * Makes the node's clock follow its wall clock. Call it about once a second, before anything else
-   * reads the time. Returns by how much the time jumps.
-   */
-  followWallClock(clock: Partial<Pick<DisciplinedClock, 'follow'>>): number {
-    const { clockOffsets } = this.replica
-    const jumpMs = clock.follow?.((behindMs) => clockOffsets.areAhead(behindMs)) ?? 0
-    if (jumpMs > 0) clockOffsets.onClockJump(jumpMs)
-    return jumpMs
+  /** See `ClusterTime.follow`. */
+  followWallClock(clock: Parameters<ClusterTime['follow']>[0]): number {
+    return this.#clusterTime.follow(clock)
+  }
+
+  /** Whether `followWallClock` has to be called before the next tick. */
+  get mustFollowClock(): boolean {
+    return this.#clusterTime.isUrgent
   }
 
   /** Call it at `replica.nextTickMs()`, or earlier. */

@@ -40,7 +40,7 @@ export class ClockFollower {
    */
   tick(): number {
     const monotonicMs = performance.now()
-    if (monotonicMs < this.#nextMs) return 0
+    if (monotonicMs < this.#nextMs && !this.#node.mustFollowClock) return 0
     this.#nextMs = monotonicMs + COMPARE_EVERY_MS
     const jumpMs = this.#node.followWallClock(this.#clock)
     if (jumpMs > LOGGED_MS) {

@@ -198,7 +198,7 @@ const invalidValues: readonly unknown[] = [
   1.5,
   Number.NaN,
   Number.POSITIVE_INFINITY,
-  2 ** 53,
+  2 ** 62,
   2n ** 63n,
   -(2n ** 60n),
   new Date(0),

@@ -52,6 +52,7 @@ import {
 } from '../../../cluster/wire/resource-limits.ts'
 import { type Counts, type DigestBlock, KEY_RULE_BYTES_MAX } from '../../../crdt/counts.ts'
 import type { LevelsBlock } from '../../../crdt/levels.ts'
+import { INCARNATION_MAX } from '../../../crdt/node-id.ts'
 import { bytesOf } from './messages.ts'
 
 /**
@@ -75,7 +76,7 @@ class Findings {
   }
 
   whole(value: unknown, what: string, max = Number.MAX_SAFE_INTEGER): void {
-    const holds = Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= max
+    const holds = Number.isInteger(value) && (value as number) >= 0 && (value as number) <= max
     this.must(holds, what)
   }
 
@@ -95,12 +96,13 @@ class Findings {
 function judgeOwnFields(message: Message, found: Findings): void {
   switch (message.type) {
     case 'gossip':
-      for (const field of ['incarnation', 'sequence', 'sentMs'] as const) {
+      found.whole(message.incarnation, 'incarnation', INCARNATION_MAX)
+      for (const field of ['sequence', 'sentMs'] as const) {
         found.whole(message[field], field)
       }
       break
     case 'heartbeat':
-      found.whole(message.incarnation, 'incarnation')
+      found.whole(message.incarnation, 'incarnation', INCARNATION_MAX)
       found.whole(message.sentMs, 'sentMs')
       found.must(typeof message.needsSignOfLife === 'boolean', 'isMissed')
       found.whole(message.gossipSequence, 'told')
@@ -229,7 +231,7 @@ function judgeMembers(members: readonly MemberRecord[], found: Findings): void {
   for (const { id, name, incarnation, refutation, state, addresses } of members) {
     found.text(id, 'id', NODE_ID_BYTES_MAX)
     found.text(name, 'name', NODE_NAME_BYTES_MAX)
-    found.whole(incarnation, 'incarnation')
+    found.whole(incarnation, 'incarnation', INCARNATION_MAX)
     found.whole(refutation, 'refutation', REFUTATION_MAX)
     found.must(MEMBER_STATES.includes(state), 'state')
     found.list(addresses, 'addresses', MEMBER_ADDRESSES_MAX)
@@ -286,7 +288,7 @@ function judgeCounts({ actors, blocks }: Counts, found: Findings): void {
   found.list(actors, 'actors', FRAME_ACTORS_MAX)
   for (const { node, incarnation } of actors) {
     found.text(node, 'actor', NODE_ID_BYTES_MAX)
-    found.whole(incarnation, 'incarnation of an actor')
+    found.whole(incarnation, 'incarnation of an actor', INCARNATION_MAX)
   }
   found.list(blocks, 'blocks', MESSAGE_RULES_MAX)
   for (const { rule, sliceMs, base, entries } of blocks) {

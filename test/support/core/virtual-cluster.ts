@@ -16,6 +16,7 @@ import type {
   Rejection,
 } from '../../../src/core/limiter/check.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
+import { DisciplinedClock } from '../../../src/core/node/disciplined-clock.ts'
 import { Node, type PendingAnswer } from '../../../src/core/node/node.ts'
 import type { CoreNodeOptions } from '../../../src/core/node/node-options.ts'
 import { liveCounts } from './limiters.ts'
@@ -35,6 +36,8 @@ export interface VirtualClusterOptions {
   readonly rules?: readonly Rule[]
   readonly seed?: number
   readonly startMs?: number
+  /** `clockOffsetsMs` then sets wall clocks, which the nodes follow like real ones. */
+  readonly hasWallClocks?: boolean
   readonly keysMax?: number
   readonly forgetAfterMs?: number
   readonly network?: Partial<NetworkOptions>
@@ -80,6 +83,7 @@ export class VirtualCluster {
   nowMs: number
   /** How far the time of a node is ahead. While the node runs, it may only rise. */
   readonly clockOffsetsMs = new Map<NodeId, number>()
+  readonly #clocks = new Map<NodeId, DisciplinedClock>()
   /** Gets what a node has just sent and reported. */
   onEffects?: (
     id: NodeId,
@@ -113,6 +117,9 @@ export class VirtualCluster {
     const description = this.#options.descriptions?.[id]
     const transport = this.network.startEndpoint(id)
     const random = seededRandom(seed * 1_000 + this.nowMs + this.ids.indexOf(id))
+    const wall = { now: () => this.#wallOf(id) }
+    if (this.#options.hasWallClocks)
+      this.#clocks.set(id, new DisciplinedClock({ now: () => this.nowMs }, wall))
     const incarnation = incarnationAt(this.#timeOf(id), random.nextInt(4_096))
     const node = new Node(
       nodeOptions(rules, {
@@ -217,7 +224,10 @@ export class VirtualCluster {
       this.nowMs += 1
       this.network.runUntil(this.nowMs)
       for (const [id, { node, alive, missed }] of this.#lives) {
-        if (alive && missed === undefined && this.nowMs % TICK_MS === 0) node.tick(this.#timeOf(id))
+        if (!alive || missed !== undefined || this.nowMs % TICK_MS !== 0) continue
+        const clock = this.#clocks.get(id)
+        if (clock && (this.nowMs % 1_000 === 0 || node.mustFollowClock)) node.followWallClock(clock)
+        node.tick(this.#timeOf(id))
       }
       this.pump()
     }
@@ -317,7 +327,22 @@ export class VirtualCluster {
     }
   }
 
+  /** How far the time of a node is ahead. */
+  aheadMs(id: NodeId): number {
+    return this.#timeOf(id) - this.nowMs
+  }
+
+  leave(id: NodeId): void {
+    this.node(id).leave(this.#timeOf(id))
+    this.advance(1_000)
+    this.kill(id)
+  }
+
   #timeOf(id: NodeId): number {
+    return this.#clocks.get(id)?.nowMs() ?? this.#wallOf(id)
+  }
+
+  #wallOf(id: NodeId): number {
     return this.nowMs + (this.clockOffsetsMs.get(id) ?? 0)
   }
 

@@ -1,4 +1,5 @@
-import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { oldestLive, type SlicedCounters, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import { newestSlice } from '../../../../crdt/window-fold.ts'
 import type { Buckets, Limit } from './limit-algorithm.ts'
 
 /**
@@ -28,7 +29,11 @@ export function countedTokens(
 ): number {
   const current = sliceAt(limit, nowMs)
   const until = countedSince(limit, buckets, key, index, oldestLive(limit, current))
-  return until + countedSince(limit, buckets, key, index, current + 1)
+  const counters = buckets.counters[index] as SlicedCounters
+  const newest = newestSlice(counters, buckets.rows(key).debits, current)
+  if (newest === current) return until
+  const ahead = Math.max(current + 1, oldestLive(limit, newest))
+  return until + countedSince(limit, buckets, key, index, ahead)
 }
 
 /** Tokens in this slice and later ones, also if a node whose clock is ahead has counted them. */

@@ -62,7 +62,8 @@ export const slidingWindow: LimitAlgorithm = {
     const expired = expiredTokens(limit, buckets, key, index, nowMs)
     let freed = 0
     let freeMs = nowMs
-    for (let slice = first; slice < first + limit.slices; slice++) {
+    // Counts of a node whose time is ahead lie up to one ring further.
+    for (let slice = first; slice <= first + 2 * limit.slices; slice++) {
       const counted = buckets.netCount(key, index, slice) - (slice === first ? expired : 0)
       if (counted === 0) continue
       const countedUntilMs = sliceExpiryMs(limit, buckets, key, index, slice)

@@ -170,9 +170,11 @@ export class CountsWriter {
     const current = sliceAt(counters.slicing, this.#nowMs)
     const base = oldestLive(counters.slicing, current)
     const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / store.limits.length) - 2
-    const from = Math.max(base, oldestChanged(counters.slicing, sinceMs), current - slicesMax + 1)
+    // The time of the row's writer may be ahead.
+    let last = counters.newest(row, current)
+    const fitting = Math.max(current, last) - slicesMax + 1
+    const from = Math.max(base, oldestChanged(counters.slicing, sinceMs), fitting)
     const first = counters.nextCounted(row, from)
-    let last = Math.min(current, counters.newest(row, current))
     while (last > first && counters.count(row, last) === 0) last -= 1
     const hasAny = first <= last
     const { dates } = store

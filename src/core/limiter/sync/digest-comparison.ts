@@ -1,6 +1,7 @@
 import type { DigestBlock, RequestedBuckets } from '../../../../crdt/counts.ts'
 import { ALL_BUCKETS, DIGEST_BUCKETS, type SliceDigest } from '../../../../crdt/slice-digest.ts'
 import { oldestChanged, oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { ruleOfSharedTable } from '../tables/shared-table.ts'
@@ -42,6 +43,7 @@ export function differingBuckets(
     const table = findTable(block.rule)
     if (table === 'empty') differing.set(block.rule, ALL_BUCKETS)
     if (table === undefined || table === 'empty' || !hasSlicesOf(table, block)) continue
+    if (hasCountsAhead(table, block)) differing.set(block.rule, ALL_BUCKETS)
     const own = scanned?.[index]?.buckets ?? ownDigest(table, block)
     if (own === block.buckets) continue
     const { rule, sliceMs, from, to, buckets } = block
@@ -56,6 +58,7 @@ export function differingBuckets(
   for (const { rule, sums } of differences.values()) {
     for (let bucket = 0; bucket < DIGEST_BUCKETS; bucket++) {
       if (sums[bucket] === 0) continue
+      if (differing.get(rule) === ALL_BUCKETS) break
       const bits = differing.get(rule) ?? new Uint8Array(DIGEST_BUCKETS / 8)
       bits[bucket >> 3] = (bits[bucket >> 3] as number) | (1 << (bucket & 7))
       differing.set(rule, bits)
@@ -98,6 +101,12 @@ export function hasEqualTable(
 
 function hasSlicesOf({ limits }: KeyStore, { limit, sliceMs }: DigestBlock): boolean {
   return limits[limit]?.sliceMs === sliceMs
+}
+
+/** A block begins after the oldest live slice of its sender, which shows the sender's present slice. */
+function hasCountsAhead({ limits, digests }: KeyStore, { limit, from }: DigestBlock): boolean {
+  const present = from - 2 + (limits[limit] as Limit).slices
+  return (digests[limit] as SliceDigest).aheadUntilSlice > present
 }
 
 function ownDigest({ digests }: KeyStore, { limit, from, to }: DigestBlock): Uint32Array {
