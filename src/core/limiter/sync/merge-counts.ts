@@ -16,6 +16,7 @@ import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
 import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
+import { withoutFutureCounts } from './future-counts.ts'
 import { mergeDates } from './merge-dates.ts'
 import { OverlappingEntries } from './overlapping-entries.ts'
 
@@ -34,7 +35,7 @@ export type OnUse = (rule: string, hashHi: number, hashLo: number) => void
 export class CountsMerger {
   readonly #actors: ActorTable
   readonly #findTable: FindTable
-  /** Entries that are further ahead of this node's clock are rejected. */
+  /** How far clocks differ without a fault. Slow limits take counts from further ahead: see `latestSlice`. */
   readonly #aheadMsMax: number
   readonly #onCredit: OnCredit
   readonly #onUse: OnUse
@@ -168,6 +169,13 @@ export class CountsMerger {
     if (actor === FORGED) this.#result.violations += 1
     else if (actor === UNTRACKED) this.#drop(1)
     else {
+      const present = withoutFutureCounts(store, block, at, nowMs, this.#aheadMsMax)
+      if (present !== undefined) {
+        this.#result.future += 1
+        if (present.entries.slice(3).some(Boolean))
+          this.#mergeEntry(store, present, 0, numbers, nowMs)
+        return
+      }
       const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
       const isCredit = this.#actors.isCredit(actor)
       if (this.#overlapping?.belongTo(hi, lo, isCredit) === false) this.#mergeOverlapping(nowMs)
@@ -230,10 +238,6 @@ export class CountsMerger {
       const limit = store.limits[index] as Limit
       const first = (block.base[index] as number) + (entries[cursor] as number)
       const last = first + (entries[cursor + 1] as number) - 1
-      if (last > sliceAt(limit, nowMs + this.#aheadMsMax)) {
-        this.#result.future += 1
-        return false
-      }
       const end = cursor + 2 + (entries[cursor + 1] as number)
       const oldest = oldestLive(limit, sliceAt(limit, nowMs))
       for (let position = cursor + 2; position < end; position++) {

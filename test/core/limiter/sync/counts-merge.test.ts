@@ -81,10 +81,10 @@ describe('counts from a peer', () => {
     expect(merge({ counts: [114] }, 'relay')).toEqual(untouched)
   })
 
-  it('are rejected and counted if they are further ahead than clocks may be', () => {
-    expect(merge({ age: -8 })).toMatchObject({ raised: 1 })
-    expect(merge({ age: -9 })).toMatchObject({ ...NONE, future: 1, changed: false, keys: 0 })
-    expect(merge({ age: 0, counts: Array.from({ length: 10 }, () => 1) })).toMatchObject({
+  it('are rejected and counted if they are more than five minutes ahead', () => {
+    expect(merge({ age: -2_400 })).toMatchObject({ raised: 1 })
+    expect(merge({ age: -2_401 })).toMatchObject({ ...NONE, future: 1, changed: false, keys: 0 })
+    expect(merge({ age: -2_392, counts: Array.from({ length: 10 }, () => 1) })).toMatchObject({
       future: 1,
     })
     expect(merge({ age: -0xffff_0000 })).toMatchObject({ future: 1, changed: false })
