@@ -35,7 +35,8 @@ export async function startWeir<Announcement>(
   const [command = '', ...rest] = [...prefix, ...runtime, program, ...args]
   const child = spawn(command, rest, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    env: withoutOptions(process.env),
+    // Without a flag for it, a node would write into the home, and inherit the counts of an earlier run.
+    env: { ...withoutOptions(process.env), WEIR_DATA_DIR: 'none' },
   })
   const log: string[] = []
   const { stdout, stderr } = child
