@@ -269,7 +269,10 @@ export class Checks {
       validate: (request) => driver.core.validate(request),
       estimate: (request) => driver.core.estimate(request, driver.timeMs()),
       areRulesDiffering: () => driver.core.replica.peerMetadata.areRulesDiffering,
-      isNodeRefused: () => driver.core.replica.refusals.isRefused,
+      isOutsideCluster: () => {
+        const { refusals, seedContact } = driver.core.replica
+        return refusals.isRefused || seedContact.unreached > 0
+      },
     })
   }
 

@@ -40,8 +40,8 @@ export interface RuleEvaluatorDependencies {
   readonly validate: (request: CheckRequest) => Rejection | undefined
   /** Whether other nodes of the cluster have other rules. Default: never. */
   readonly areRulesDiffering?: () => boolean
-  /** Whether the cluster refuses this node. Default: never. */
-  readonly isNodeRefused?: () => boolean
+  /** Whether the cluster refuses this node, or its seeds are silent. Default: never. */
+  readonly isOutsideCluster?: () => boolean
   readonly nodeName: string
   readonly nowMs: () => number
   readonly resets?: ResetCounter
@@ -80,7 +80,7 @@ export class RuleEvaluator {
   readonly #withFormerKeys: LimiterBackend
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
-  readonly #isNodeRefused: () => boolean
+  readonly #isOutsideCluster: () => boolean
   readonly #nodeName: string
   readonly #nowMs: () => number
 
@@ -92,7 +92,7 @@ export class RuleEvaluator {
     this.#backend = backend
     this.#validateRequest = validate
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
-    this.#isNodeRefused = dependencies.isNodeRefused ?? (() => false)
+    this.#isOutsideCluster = dependencies.isOutsideCluster ?? (() => false)
     this.#nodeName = nodeName
     this.#nowMs = nowMs
   }
@@ -304,10 +304,10 @@ export class RuleEvaluator {
     return { type: 'counted', matched, request }
   }
 
-  /** A refused node lacks the blocks, limits and grants that were set at run time. */
+  /** A node outside its cluster lacks the blocks, limits and grants that were set at run time. */
   #uncountedAnswer(rule: string, reason: AnswerReason): RuleAnswer {
     const answer = uncountedAnswer(this.#nodeName, rule, reason)
-    return this.#isNodeRefused() ? { ...answer, consistency: 'partitioned' } : answer
+    return this.#isOutsideCluster() ? { ...answer, consistency: 'partitioned' } : answer
   }
 
   #unlimitedAnswer(matched: Matched): RuleAnswer {
