@@ -22,8 +22,6 @@ x-weir-environment: &weir-environment
   WEIR_DATA_TOKEN_FILE: /run/secrets/data-token
   # A node ignores itself among the seeds, so the list is the same for all.
   WEIR_SEEDS: weir-1:4001,weir-2:4001,weir-3:4001
-  # A node that is ready before it has found the others admits each limit a second time.
-  WEIR_WAIT_FOR_SEEDS: "true"
   WEIR_RULES: /etc/weir/rules.yaml
   # Tables of the two demonstration rules: 500,000 keys · 2 · 132 bytes = 132 MB of the memory below.
   WEIR_KEYS_MAX: "500000"

@@ -26,8 +26,8 @@ ENV PATH=/usr/bin \
 EXPOSE 8080 4001
 # As a number, so that a supervisor can see that it is not root. Any other user works, too.
 USER 1000:1000
-# It has joined, or is alone by configuration, and is not shutting down. If the node answers checks at
-# another port, it needs another health check.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["weir", "doctor", "--ready", "--admin", "127.0.0.1:8080"]
+# It is ready, or its start wait is over. Docker Swarm lists only healthy nodes in DNS, so with --ready the first
+# ones would never find each other. If the node answers checks at another port, it needs another health check.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["weir", "doctor", "--started", "--admin", "127.0.0.1:8080"]
 ENTRYPOINT ["weir"]
 CMD ["serve"]

@@ -12,18 +12,7 @@ create() {
 new_token() { od -A n -N 32 -t x1 -v /dev/urandom | tr -d ' \n' && echo; }
 # For the option dataTokenFile, which a node needs if other machines ask it.
 [ -e /etc/weir/data.token ] || create /etc/weir/data.token new_token
-key=/etc/weir/secret.key
-if [ ! -e "$key" ]; then
-  create "$key" weir keygen
-  # Only new installations get this option. If the packaged file changed instead, dpkg would stop
-  # each update of an edited file with a question.
-  options=/etc/weir/weir.yaml
-  if [ -f "$options" ] && ! grep -q waitForSeeds "$options"; then
-    sed -i '/^# seeds: /a\
-# A node with seeds is ready only when it has found the others.\
-waitForSeeds: true' "$options"
-  fi
-fi
+[ -e /etc/weir/secret.key ] || create /etc/weir/secret.key weir keygen
 # In a container or chroot no systemd runs.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload

@@ -13,7 +13,6 @@ contents:
   - { src: "${FOLDER}/weir", dst: /usr/bin/weir, expand: true, file_info: { mode: 0755 } }
   - { src: deploy/weir.service, dst: /usr/lib/systemd/system/weir.service }
   - { src: deploy/packages/sysusers.conf, dst: /usr/lib/sysusers.d/weir.conf }
-  # In a new installation, installed.sh adds `waitForSeeds: true`.
   - { src: deploy/packages/weir.yaml, dst: /etc/weir/weir.yaml, type: config|noreplace }
   - { src: deploy/rules.yaml, dst: /etc/weir/rules.yaml, type: config|noreplace }
   - { src: LICENSE, dst: /usr/share/doc/weir/copyright }

@@ -100,7 +100,7 @@ async function startLoneSidecar(host = '127.0.0.1') {
     WEIR_PEER_LISTEN: '127.0.0.1:0',
     WEIR_RLS_METRICS,
     WEIR_SEEDS: `127.0.0.1:${seed}`,
-    WEIR_REQUIRE_JOIN: 'true',
+    WEIR_DATA_DIR: 'none',
   }
   const node = spawn(process.execPath, [WEIR_COMMAND, 'serve'], { env, stdio: 'ignore' })
   onTestFinished(() => stopProcess(node, 'SIGKILL'))

@@ -2,11 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { parse } from 'yaml'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { readRepositoryFile } from './read-file.ts'
 
-const PACKAGED = readRepositoryFile('deploy/packages/weir.yaml')
 const onLinux = test.runIf(process.platform === 'linux')
 
 /** Runs the script of the packages in a folder, without its commands that change the system. */
@@ -15,14 +13,6 @@ function install(folder: string): void {
     .replaceAll('/etc/weir', folder)
     .replace(/systemd-sysusers|systemctl|chown|weir keygen/g, 'true')
   execFileSync('sh', ['-c', script])
-}
-
-function optionsAfter(step: 'installation' | 'update', options: string): string {
-  const { folder, write } = folderOfTest()
-  const file = write('weir.yaml', options)
-  if (step === 'update') write('secret.key', '')
-  install(folder)
-  return readFileSync(file, 'utf8')
 }
 
 onLinux('an installation has a private access token, which an update keeps', () => {
@@ -34,18 +24,4 @@ onLinux('an installation has a private access token, which an update keeps', () 
   expect(statSync(file).mode & 0o777).toBe(0o600)
   install(folder)
   expect(readFileSync(file, 'utf8')).toBe(token)
-})
-
-onLinux('a new installation waits for its seeds, as the checklist demands', () => {
-  const options = parse(optionsAfter('installation', PACKAGED))
-  expect(options).toEqual({ ...parse(PACKAGED), waitForSeeds: true })
-})
-
-onLinux('an update keeps the options', () => {
-  expect(optionsAfter('update', PACKAGED)).toBe(PACKAGED)
-})
-
-onLinux("a new installation keeps the administrator's choice", () => {
-  const options = `${PACKAGED}waitForSeeds: false\n`
-  expect(optionsAfter('installation', options)).toBe(options)
 })
