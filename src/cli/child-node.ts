@@ -41,7 +41,10 @@ export function spawnNode(
  * Starts a worker of `node:cluster`. It shares the data addresses with the other workers and ends
  * with this process.
  */
-export function forkWorkerNode(options: ServerOptions, variables: EnvironmentVariables): ChildNode {
+export function forkWorkerNode(
+  options: Partial<ServerOptions> & Pick<ServerOptions, 'name'>,
+  variables: EnvironmentVariables,
+): ChildNode {
   const args = Object.entries(options).map(
     ([name, value]) => `${flagName(name)}=${formatOption(value)}`,
   )

@@ -1,9 +1,8 @@
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, utimesSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { endOfStartWait } from '../../src/cli/server/start-wait.ts'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
@@ -186,18 +185,6 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
     expect(asInPreviousRelease(bookOf(node)).coreRules.map(({ name }) => name)).toEqual(expected)
   })
 })
-
-test.each(releasesSince('0.8.0'))(
-  'the start wait has begun with the first start of release %s',
-  async (release) => {
-    const { folder } = folderOfTest()
-    const file = join(folder, 'first-start')
-    copyFileSync(samplesOf(release).pathOf('first-start'), file)
-    // Git does not keep the time of a file.
-    utimesSync(file, new Date(FIRST_MS), new Date(FIRST_MS))
-    expect(await endOfStartWait(30_000, folder)).toBeLessThan(0)
-  },
-)
 
 test.each(releasesSince('0.4.0'))(
   'debts, permits and carried use of release %s count once',

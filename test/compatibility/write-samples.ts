@@ -1,11 +1,10 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { startWeir, WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
+import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { backupOf, restore } from './backup-requests.ts'
 import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import { SENDER } from './first-messages.ts'
@@ -106,7 +105,6 @@ async function writeAll(): Promise<void> {
   await writeQuotas()
   await writeFleetCounts()
   await writeStores()
-  await writeFirstStart()
   await writeHistory()
   await writeJson('history.json', await readHistory(folder))
 }
@@ -357,34 +355,6 @@ async function writeStores(): Promise<void> {
   await writeJson('store-calls.json', await recordStoreCalls(node))
   await node.close()
   await write('store-snapshot.bin', await readFile(snapshotFile))
-}
-
-/** Only the command writes this file. Its time is what counts, and Git does not keep that. */
-async function writeFirstStart(): Promise<void> {
-  const dataDir = join(scratch, 'data')
-  const ports = [
-    '--listen',
-    '127.0.0.1:0',
-    '--admin',
-    '127.0.0.1:0',
-    '--peer-listen',
-    '127.0.0.1:0',
-  ]
-  const rules = ['--rules', join(folder, 'rules.yaml')]
-  const words = [
-    'serve',
-    '--json',
-    ...rules,
-    ...ports,
-    '--data-dir',
-    dataDir,
-    '--start-wait-ms',
-    '1000',
-  ]
-  const { process: child } = await startWeir(words)
-  child.kill()
-  await once(child, 'exit')
-  await write('first-start', await readFile(join(dataDir, 'first-start')))
 }
 
 /** A node in a process of its own joins `node`, and is killed. Returns when `node` lists its failure. */

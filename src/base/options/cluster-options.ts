@@ -27,11 +27,9 @@ export interface ClusterOptions {
    */
   readonly seeds?: readonly string[]
   /**
-   * Whether the node is ready only after it has found another member. Default: false, so that the
-   * first node of a cluster is ready alone.
+   * Whether the node is ready only after it has found another member. A node without seeds, or whose seeds
+   * lead only to itself, does not wait. Default true.
    */
-  readonly requireJoin?: boolean
-  /** As `requireJoin`, but a node is also ready if its seeds lead only to itself. Default false. */
   readonly waitForSeeds?: boolean
   /**
    * Whether the DNS names of the seeds list every node, also one that is unhealthy or cut off. A member
@@ -77,7 +75,6 @@ export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
   advertise: undefined,
   allowPeers: undefined,
   seeds: undefined,
-  requireJoin: undefined,
   waitForSeeds: undefined,
   seedsListAllNodes: undefined,
   ignoreEvidence: undefined,

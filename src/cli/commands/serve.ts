@@ -4,14 +4,23 @@ import { type PrintableError, renderError } from '../../base/documents/diagnosti
 import { CommandError, EXIT_CODES, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
 import { REPORT_CONNECTIONS, reportOwnConnections } from '../dev/own-connections.ts'
-import { loadConfiguration, type OptionSources, OptionsError } from '../server/configuration.ts'
+import {
+  type Configuration,
+  loadConfiguration,
+  type OptionSources,
+  OptionsError,
+} from '../server/configuration.ts'
+import { DATA_DIR_CHOICE } from '../server/data-dir.ts'
+import { defaultDataDir } from '../server/default-data-dir.ts'
 import { LogDestination } from '../server/log-destination.ts'
 import type { ServerOptions } from '../server/options.ts'
-import type { ServeContext, StartWait } from '../server/serve-context.ts'
+import type { ServeContext, StartAttempt } from '../server/serve-context.ts'
 import { reportStarted, reportStartedInTime, reportStopping } from '../server/service-manager.ts'
 import { repeatStart } from '../server/start-attempts.ts'
 import { lowerPriority } from '../server/start-priority.ts'
+import { StartWait } from '../server/start-wait.ts'
 import {
+  JOINED_MESSAGE,
   waitForDrainMessage,
   waitForStopMessage,
   waitForStopSignal,
@@ -27,7 +36,7 @@ export async function serve(
   furtherWarnings: readonly PrintableError[] = [],
 ): Promise<ExitCode> {
   const { variables } = terminal
-  const first = firstOptions({ flags, variables })
+  const { options: first, keepsTrying } = firstOptions({ flags, variables })
   if (variables[REPORT_CONNECTIONS] !== undefined) reportOwnConnections()
   const logDestination = new LogDestination(process.stderr.fd)
   const log = createLogger(first, logDestination)
@@ -44,45 +53,71 @@ export async function serve(
   const onJoined = () => {
     restorePriority()
     reportStarted(supervised)
+    // An error means that the parent has ended.
+    if (cluster.isWorker) process.send?.(JOINED_MESSAGE, () => undefined)
   }
   const { drainMs = 0, workers = 1, startWaitMs = null } = first
   void stop.then(() => reportStopping(supervised, { drainMs, workers }))
   const announce: ServeContext['announce'] = (announcement) => {
     if (json) terminal.print(JSON.stringify(announcement))
-    // Workers listen when they have joined.
-    if ('workers' in announcement) reportStarted(supervised)
-    else reportStartedInTime(supervised)
   }
   const lostLogLines = () => logDestination.lostLines
   const warn = createWarningLog(log)
-  const run = async (startWait?: StartWait): Promise<ExitCode> => {
+  const startWait = new StartWait(startWaitMs)
+  const run = async (attempt?: StartAttempt): Promise<ExitCode> => {
     // Each attempt reads the options again, because their file may have been corrected.
-    const { options, warnings } = loadConfigurationOrFail({ flags, variables })
-    for (const warning of [...warnings, ...furtherWarnings]) warn(warning)
-    const context = { log, lostLogLines, drain, stop, onJoined, announce, startWait }
+    const configuration = loadConfigurationOrFail({ flags, variables })
+    const options = { ...configuration.options, dataDir: dataDirOf(configuration, variables) }
+    for (const warning of [...configuration.warnings, ...furtherWarnings]) warn(warning)
+    const context = { log, lostLogLines, drain, stop, onJoined, announce, startWait, attempt }
     if (options.workers === 1)
       return (await import('../server/run-node.ts')).runNode(options, context)
     return (await import('../workers/supervisor.ts')).superviseWorkers(options, variables, context)
   }
-  if (startWaitMs !== null) reportStartedInTime(supervised, startWaitMs)
-  const exit = await (startWaitMs === null ? run() : repeatStart(run, first, { log, stop }))
+  reportStartedInTime(supervised, startWaitMs)
+  const exit = await (keepsTrying ? repeatStart(run, first, { log, stop, startWait }) : run())
   if (exit === 'ok' && process.connected) process.disconnect()
   return exit
 }
 
-/** The options, as far as they are valid. Without `startWaitMs`, all must be. */
-function firstOptions(sources: OptionSources): Partial<ServerOptions> {
+interface FirstOptions {
+  readonly options: Partial<ServerOptions>
+  /** Whether the user has set `startWaitMs`. Others expect that a command with a mistake ends. */
+  readonly keepsTrying: boolean
+}
+
+/** The options, as far as they are valid. Unless the node keeps trying, all must be. */
+function firstOptions(sources: OptionSources): FirstOptions {
+  const judge = (options: Partial<ServerOptions>, unset: Configuration['unset']) => ({
+    options,
+    keepsTrying: typeof options.startWaitMs === 'number' && !unset.includes('startWaitMs'),
+  })
   try {
-    return loadConfigurationOrFail(sources).options
+    const { options, unset } = loadConfigurationOrFail(sources)
+    return judge(options, unset)
   } catch (error) {
     const { cause } = error as Error
-    if (cause instanceof OptionsError && typeof cause.valid.startWaitMs === 'number')
-      return cause.valid
+    const first = cause instanceof OptionsError ? judge(cause.valid, cause.unset) : undefined
+    if (first?.keepsTrying) return first
     throw error
   }
 }
 
-function loadConfigurationOrFail(sources: OptionSources): ReturnType<typeof loadConfiguration> {
+function dataDirOf(
+  { options, unset }: Configuration,
+  variables: Terminal['variables'],
+): string | null {
+  if (!unset.includes('dataDir')) return options.dataDir
+  const name = unset.includes('name') ? undefined : options.name
+  try {
+    return defaultDataDir({ listen: options.listen, name }, variables)
+  } catch (cause) {
+    const message = `the node cannot start: this user has no home for a data directory: ${DATA_DIR_CHOICE}`
+    throw new CommandError(message, { cause, exit: 'configuration' })
+  }
+}
+
+function loadConfigurationOrFail(sources: OptionSources): Configuration {
   try {
     return loadConfiguration(sources)
   } catch (error) {

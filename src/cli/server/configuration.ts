@@ -31,6 +31,8 @@ export interface OptionSources {
 
 export interface Configuration {
   readonly options: ServerOptions
+  /** The options that no source has set. */
+  readonly unset: readonly OptionName[]
   /** Problems that do not prevent the start. */
   readonly warnings: readonly PrintableError[]
 }
@@ -40,10 +42,16 @@ export class OptionsError extends Error {
   override readonly name = 'OptionsError'
   /** The options that are valid by themselves. */
   readonly valid: Partial<ServerOptions>
+  readonly unset: readonly OptionName[]
 
-  constructor(problems: readonly PrintableError[], valid: Partial<ServerOptions>) {
+  constructor(
+    problems: readonly PrintableError[],
+    valid: Partial<ServerOptions>,
+    unset: readonly OptionName[],
+  ) {
     super(renderErrors(problems))
     this.valid = valid
+    this.unset = unset
   }
 }
 
@@ -77,12 +85,12 @@ export function loadConfiguration(sources: OptionSources): Configuration {
   const unset = OPTION_NAMES.filter((name) => findOption(name) === undefined)
   const empty = emptyVariables(unset, sources.variables)
   problems.push(...empty.filter(({ code }) => code === 'empty_value'))
-  if (problems.length > 0) throw new OptionsError(problems, values)
+  if (problems.length > 0) throw new OptionsError(problems, values, unset)
   // Without problems, every option has the type that its parser returns.
   const options = values as unknown as ServerOptions
   const conflicts = findConflicts(options)
-  if (conflicts.length > 0) throw new OptionsError(conflicts, options)
-  return { options, warnings: empty }
+  if (conflicts.length > 0) throw new OptionsError(conflicts, options, unset)
+  return { options, unset, warnings: empty }
 }
 
 function optionFromFlag({ flags }: OptionSources, name: string): RawOption | undefined {

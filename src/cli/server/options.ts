@@ -206,23 +206,19 @@ export const OPTIONS = defineOptions({
     placeholder: 'addresses',
     summary: 'addresses of other nodes: host:port, multiaddr, srv:name or mdns, comma separated',
   },
-  requireJoin: {
-    parse: parseBoolean,
-    placeholder: 'true|false',
-    summary: 'whether the node is ready only after it has found another node',
-    defaultText: 'false',
-  },
   waitForSeeds: {
     parse: parseBoolean,
     placeholder: 'true|false',
-    summary: 'as --require-join, but the node is also ready if its seeds lead only to itself',
-    defaultText: 'false',
+    summary: 'whether a node whose seeds lead to others is ready only after it has found one',
+    defaultText: 'true',
   },
   startWaitMs: {
     // Process supervisors do not wait longer than ten minutes.
     parse: noneOr(parseWholeNumber(0, 600_000)),
     placeholder: 'ms',
-    summary: 'how long applications wait for a node that cannot start or join; it keeps trying',
+    summary:
+      'how long applications wait for a node that is not ready; if set, a node with invalid files keeps trying',
+    defaultText: '30000',
   },
   seedsListAllNodes: {
     parse: parseBoolean,
@@ -262,6 +258,7 @@ export const OPTIONS = defineOptions({
     ...FILE,
     placeholder: 'folder',
     summary: 'folder for the identity of the node and the counts of slow limits',
+    defaultDescription: "one for each node, in the user's folder for state",
   },
   gossipIntervalMs: {
     parse: parseWholeNumber(50, GOSSIP_INTERVAL_MS_MAX),

@@ -2,7 +2,6 @@ import cluster from 'node:cluster'
 import { join } from 'node:path'
 import { setTimeout as after } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { createFolder } from '../../base/data-file.ts'
 import type { OptionSpec } from '../../base/options/assert-options.ts'
 import { CLUSTER_OPTIONS } from '../../base/options/cluster-options.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
@@ -15,6 +14,8 @@ import { isConfigServerUrl } from '../../protocols/envoy/config-stream/config-se
 import { assertThrottleRule } from '../../protocols/redis/commands/throttle-rule.ts'
 import { includesAddress } from '../../protocols/server/listen-address.ts'
 import { isTracingConfigured } from '../../telemetry/tracing/collector.ts'
+import { openDataDir } from './data-dir.ts'
+import type { DataLock } from './data-lock.ts'
 import { releaseSignal } from './early-signals.ts'
 import { type OptionName, type ServerOptions, tlsFilesOf } from './options.ts'
 import { versionsOf, watchRules } from './rules-watcher.ts'
@@ -39,10 +40,10 @@ const READY_POLL_INTERVAL_MS = 10
 export async function runNode(options: ServerOptions, context: ServeContext): Promise<ExitCode> {
   const { log, drain, stop, onJoined, announce } = context
   const rules = await versionsOf([options.rules, options.rlsConfig].filter(isPath))
-  const { node, announcement } = await startOrFail(options, context)
+  const { node, announcement, lock } = await startOrFail(options, context)
   void waitUntilJoined(node).then(onJoined)
   announce(announcement)
-  log.info({ event: 'started', ...announcement }, 'listening')
+  log.info({ event: 'started', ...announcement, dataDir: options.dataDir }, 'listening')
   watchRules(node, rules, log)
 
   process.on('SIGHUP', () => void node.renewCredentials())
@@ -64,6 +65,7 @@ export async function runNode(options: ServerOptions, context: ServeContext): Pr
     )
     return 'failure'
   }
+  await lock?.release()
   log.info({ event: 'stopped' }, 'stopped')
   return 'ok'
 }
@@ -80,9 +82,10 @@ function isPath(source: string | null): source is string {
 interface StartedNode {
   readonly node: WeirNode
   readonly announcement: ServeAnnouncement
+  readonly lock: DataLock | undefined
 }
 
-type Listeners = Pick<NodeRuns, 'listen'>
+type Listeners = Pick<NodeRuns, 'listen' | 'current'>
 type Addresses = Pick<ServeAnnouncement, 'http' | 'rls' | 'redis'>
 
 /**
@@ -90,10 +93,12 @@ type Addresses = Pick<ServeAnnouncement, 'http' | 'rls' | 'redis'>
  * nodes, so everything is tried before the node joins them.
  */
 async function startOrFail(options: ServerOptions, context: ServeContext): Promise<StartedNode> {
-  const { log, lostLogLines, startWait } = context
+  const { log, lostLogLines, startWait, attempt, stop } = context
   let node: WeirNode | undefined
+  let lock: DataLock | undefined
   try {
-    if (options.dataDir !== null) await createFolder(options.dataDir, 0o700)
+    if (options.dataDir !== null) lock = await openDataDir(options.dataDir, log)
+    startWait.resume(lock?.sinceFirstStartMs ?? 0)
     let admin = ''
     let addresses: Addresses | undefined
     let listeners: Listeners | undefined
@@ -102,7 +107,7 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
       async (starting, own) => {
         listeners = own
         if (options.rls !== null) await warmUpEnvoy(log)
-        await startWait?.freeAddresses()
+        await attempt?.freeAddresses()
         admin = await withOptionName('--admin', starting.listenAdmin(options.admin))
         await listenForProbes(own, options)
         if (!SHARES_ADDRESSES) addresses = await listenForClients(own, options)
@@ -111,15 +116,17 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
           await withOptionName('--redis', checked())
         }
       },
-      { isWaitOver: startWait?.isOver },
+      { isWaitOver: startWait.isOver, mayLackKey: attempt !== undefined },
     )
-    addresses ??= (await becomesReady(node, context))
+    void stop.then(lock?.planStop)
+    addresses ??= (await hasSearchedPeers(listeners as Listeners, context))
       ? await listenForClients(listeners as Listeners, options)
       : { http: [] }
     const { name, peerAddresses: peer } = node
-    return { node, announcement: { name, ...addresses, admin, peer, pid: process.pid } }
+    return { node, lock, announcement: { name, ...addresses, admin, peer, pid: process.pid } }
   } catch (error) {
     await node?.close()
+    await lock?.release()
     if (isProgrammingError(error)) throw error
     throw new CommandError(`the node cannot start: ${errorChainText(error)}`.split('\n'), {
       cause: error,
@@ -166,15 +173,22 @@ async function warmUpEnvoy(log: Logger): Promise<void> {
 }
 
 /**
- * A worker must not accept checks on a shared address before it has joined. Until then the other
- * workers answer, unless the start wait ends. False if it must stop first.
+ * A worker must not accept checks on a shared address before it has the counts of the nodes that answer. Until
+ * then the other workers answer, also after a crash, unless the start wait ends. False if it must stop first.
  */
-async function becomesReady(node: WeirNode, { stop, startWait }: ServeContext): Promise<boolean> {
+async function hasSearchedPeers(
+  runs: Listeners,
+  { stop, startWait }: ServeContext,
+): Promise<boolean> {
   let isStopped = false
   void stop.then(() => {
     isStopped = true
   })
-  while (!isStopped && !node.readiness().ready && !startWait?.isOver())
+  while (
+    !isStopped &&
+    !runs.current.runtime.status.isReadyButForSeeds &&
+    !startWait.isOverInProcess
+  )
     await after(READY_POLL_INTERVAL_MS)
   return !isStopped
 }

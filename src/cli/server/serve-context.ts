@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import type { StartWait } from './start-wait.ts'
 
 /** Printed by `weir serve --json` when the node listens. Ports are the actual ones. */
 export interface ServeAnnouncement {
@@ -33,10 +34,8 @@ export const NODE_CLOSE_TIMEOUT_MS = 19_000
  */
 export const WORKER_LEAVE_TIMEOUT_MS = 2_000
 
-/** What the option `startWaitMs` adds to a start. */
-export interface StartWait {
-  /** Whether applications have waited long enough. */
-  readonly isOver: () => boolean
+/** What a start has that is repeated after a mistake in options or files. */
+export interface StartAttempt {
   /** Closes the servers that answer while the node cannot start. */
   readonly freeAddresses: () => Promise<void>
 }
@@ -44,14 +43,16 @@ export interface StartWait {
 /** What a node or its workers need from the command `serve`. */
 export interface ServeContext {
   readonly log: Logger
-  readonly startWait?: StartWait | undefined
+  readonly startWait: StartWait
+  /** Present if the user has set `startWaitMs`. Otherwise a mistake ends the process. */
+  readonly attempt?: StartAttempt | undefined
   /** The number of lines that could not be written to the log. */
   readonly lostLogLines: () => number
   /** Resolves when the node must report that it is not ready. */
   readonly drain: Promise<unknown>
   /** Resolves with the reason when the process must stop. */
   readonly stop: Promise<string>
-  /** Called when a single node has joined the others, and its start is over. */
+  /** Called when the node or all workers have joined the others, and the start is over. */
   readonly onJoined: () => void
   /** Called with the addresses when everything listens. */
   readonly announce: (announcement: ServeAnnouncement | WorkersAnnouncement) => void

@@ -4,8 +4,8 @@ import type { ServerOptions } from './options.ts'
 import { NODE_CLOSE_TIMEOUT_MS, WORKER_LEAVE_TIMEOUT_MS } from './serve-context.ts'
 
 /**
- * A node that must find others (`requireJoin`) can wait for long. Its service counts as started
- * after this time, because systemd ends a service that has not started after 90 s.
+ * A node whose seeds are silent can wait for long. Its service counts as started
+ * after this time at the latest, because systemd ends a service that has not started after 90 s.
  */
 const START_MS_MAX = 40_000
 /** For what comes before and after the closing of the nodes. */
@@ -20,8 +20,8 @@ export function reportStarted(variables: EnvironmentVariables): void {
 }
 
 /** Reports the start even if the node does not join. */
-export function reportStartedInTime(variables: EnvironmentVariables, waitMs = START_MS_MAX): void {
-  setTimeout(reportStarted, Math.min(waitMs, START_MS_MAX), variables).unref()
+export function reportStartedInTime(variables: EnvironmentVariables, waitMs: number | null): void {
+  setTimeout(reportStarted, Math.min(waitMs ?? START_MS_MAX, START_MS_MAX), variables).unref()
 }
 
 /** Tells systemd how long the service may need to stop. */

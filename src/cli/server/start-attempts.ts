@@ -7,35 +7,30 @@ import { RulesError } from '../../rules/loading/rules-error.ts'
 import type { StartProblem } from '../../telemetry/metrics/start-metrics.ts'
 import { OptionsError } from './configuration.ts'
 import { type ServerOptions, tlsFilesOf } from './options.ts'
-import type { ServeContext, StartWait } from './serve-context.ts'
-import { endOfStartWait } from './start-wait.ts'
+import type { ServeContext, StartAttempt } from './serve-context.ts'
 
 const RETRY_MS = 3_000
 
 /**
- * With `startWaitMs`, a mistake in options or files does not end the process. A stand-in answers for the node,
+ * If `startWaitMs` is set, a mistake in options or files does not end the process. A stand-in answers for the node,
  * which tries to start again and again. `options` are those that were valid at the first attempt.
  */
 export async function repeatStart(
-  run: (startWait: StartWait) => Promise<ExitCode>,
+  run: (attempt: StartAttempt) => Promise<ExitCode>,
   options: Partial<ServerOptions>,
-  { log, stop }: Pick<ServeContext, 'log' | 'stop'>,
+  { log, stop, startWait }: Pick<ServeContext, 'log' | 'stop' | 'startWait'>,
 ): Promise<ExitCode> {
-  const endMs = await endOfStartWait(options.startWaitMs ?? 0, options.dataDir ?? null)
-  const isOver = () => performance.now() >= endMs
   let standIn: StandIn | undefined
   let logged: string | undefined
   for (;;) {
-    const outcome = await run({ isOver, freeAddresses: async () => standIn?.close() }).catch(
-      toProblem,
-    )
+    const outcome = await run({ freeAddresses: async () => standIn?.close() }).catch(toProblem)
     if (typeof outcome === 'string') return outcome
     const { cause, detail } = outcome
     const advice = 'It limits nothing, and starts by itself when its files are corrected'
     if (detail !== logged) log.error({ event: 'start_problem', cause }, `${detail}\n${advice}`)
     logged = detail
     const { StandIn } = await import('../../protocols/stand-in.ts')
-    standIn ??= new StandIn(outcome, isOver, log)
+    standIn ??= new StandIn(outcome, startWait.isOver, log)
     standIn.problem = outcome
     await standIn.listen(addressesOf(options))
     const reason = await Promise.race([stop, after(RETRY_MS)])

@@ -38,6 +38,8 @@ export function waitForStopSignal(onSecondSignal: (signal: string) => void): Pro
 /** The messages by which the parent of a worker takes it out of service, and stops it. */
 export const DRAIN_MESSAGE = 'drain'
 export const STOP_MESSAGE = 'stop'
+/** The message by which a worker tells its parent that it has joined the others. */
+export const JOINED_MESSAGE = 'joined'
 
 /** Resolves when the parent of a worker takes all workers out of service. */
 export function waitForDrainMessage(): Promise<void> {

@@ -25,13 +25,13 @@ import { createWorkerOptions, sharedAddresses } from './worker-options.ts'
 export async function superviseWorkers(
   options: ServerOptions,
   variables: EnvironmentVariables,
-  { log, stop, announce, startWait }: ServeContext,
+  { log, stop, announce, onJoined, attempt }: ServeContext,
 ): Promise<ExitCode> {
-  await startWait?.freeAddresses()
-  const workers = new WorkerSupervisor(options, variables, log)
+  await attempt?.freeAddresses()
+  const workers = new WorkerSupervisor(options, variables, log, attempt !== undefined)
   const kill = () => workers.kill()
   process.on('exit', kill)
-  // Workers that the cluster refuses never complete their start.
+  // Workers that the cluster refuses complete their start only after the start wait.
   const started = workers.start()
   started.catch(() => process.off('exit', kill))
   const announcement = await Promise.race([started, stop.then(() => undefined)])
@@ -39,6 +39,7 @@ export async function superviseWorkers(
     process.on('SIGHUP', () => workers.reload())
     releaseSignal('SIGHUP')
     announce(announcement)
+    void workers.joined().then(onJoined)
     log.info({ event: 'started', ...announcement }, 'listening')
   }
   log.info({ event: 'stopping', reason: await stop }, 'stopping')
@@ -57,11 +58,18 @@ class WorkerSupervisor {
   #restartQueue: Promise<unknown> = Promise.resolve()
   #reloadCount = 0
 
-  constructor(options: ServerOptions, variables: EnvironmentVariables, log: Logger) {
+  constructor(
+    options: ServerOptions,
+    variables: EnvironmentVariables,
+    log: Logger,
+    keepsTrying: boolean,
+  ) {
     this.#options = options
     this.#variables = variables
     this.#log = log
-    this.#workers = createWorkerOptions(options).map((workerOptions) => new Worker(workerOptions))
+    this.#workers = createWorkerOptions(options).map(
+      (workerOptions) => new Worker(workerOptions, keepsTrying),
+    )
     // All workers accept connections from one listening socket. The alternative, round-robin,
     // distributes a few connections more evenly. But it costs more per connection than a check, and
     // does not enforce the connection limit.
@@ -104,6 +112,10 @@ class WorkerSupervisor {
       const lines = `the workers cannot start: ${reason}`.split('\n')
       throw new CommandError(lines, { cause: error, exit })
     }
+  }
+
+  async joined(): Promise<void> {
+    await Promise.all(this.#workers.map(({ joined }) => joined))
   }
 
   reload(): void {

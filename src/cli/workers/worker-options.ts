@@ -38,9 +38,8 @@ export function createWorkerOptions(options: ServerOptions): ServerOptions[] {
     workers: 1,
     // The parent drains all workers at once, because all answer for the shared addresses.
     drainMs: 0,
-    // The workers count as each other's members. The first one must start before there are others.
-    requireJoin: false,
-    waitForSeeds: false,
+    // The other workers are seeds too, but the host has nothing to wait for if one of them has just ended.
+    waitForSeeds: options.waitForSeeds && options.seeds.length > 0,
   }))
 }
 

@@ -1,6 +1,7 @@
 import { type ChildNode, type EnvironmentVariables, forkWorkerNode } from '../child-node.ts'
 import type { ServerOptions } from '../server/options.ts'
 import type { ServeAnnouncement } from '../server/serve-context.ts'
+import { JOINED_MESSAGE } from '../server/stop-signal.ts'
 import { localSeed } from './worker-options.ts'
 
 /** A worker that ran for at least this long started successfully. */
@@ -10,15 +11,24 @@ const STOP_REPEAT_MS = 200
 
 /** One worker and its current process. Each restart is a new process. */
 export class Worker {
+  /** Resolves when one of its processes has joined the cluster. */
+  readonly joined: Promise<void>
   readonly #options: ServerOptions
+  readonly #keepsTrying: boolean
+  #onJoined: () => void = () => undefined
   #child: ChildNode | undefined
   #announcement: ServeAnnouncement | undefined
   #startedMs = 0
   /** Consecutive processes that ended early. */
   #failures = 0
 
-  constructor(options: ServerOptions) {
+  /** `keepsTrying`: whether the user has set `startWaitMs`. */
+  constructor(options: ServerOptions, keepsTrying: boolean) {
     this.#options = options
+    this.#keepsTrying = keepsTrying
+    this.joined = new Promise((resolve) => {
+      this.#onJoined = resolve
+    })
   }
 
   get name(): string {
@@ -39,7 +49,7 @@ export class Worker {
   }
 
   /**
-   * Resolves when it listens as a member of the cluster. Rejects with a `CommandError` if it ends
+   * Resolves when it listens. Rejects with a `CommandError` if it ends
    * first.
    */
   async start(
@@ -48,8 +58,15 @@ export class Worker {
   ): Promise<ServeAnnouncement> {
     this.#announcement = undefined
     this.#startedMs = performance.now()
-    const options = { ...this.#options, seeds: [...seeds, ...this.#options.seeds] }
-    this.#child = forkWorkerNode(options, variables)
+    const { startWaitMs, ...options } = {
+      ...this.#options,
+      seeds: [...seeds, ...this.#options.seeds],
+    }
+    const isWaitSet = this.#keepsTrying || startWaitMs === null
+    this.#child = forkWorkerNode(isWaitSet ? { ...options, startWaitMs } : options, variables)
+    this.#child.onMessage((message) => {
+      if (message === JOINED_MESSAGE) this.#onJoined()
+    })
     this.#announcement = await this.#child.listening
     return this.#announcement
   }

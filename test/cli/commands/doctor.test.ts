@@ -104,7 +104,7 @@ test('weir doctor --ready only asks whether the node accepts requests', async ()
   const node = await createNode({
     clock,
     rules: [{ name: 'demo', limits: [{ rate: '100/s' }] }],
-    cluster: { seeds: [`127.0.0.1:${port}`] },
+    cluster: { seeds: [`127.0.0.1:${port}`], waitForSeeds: false },
   })
   try {
     const admin = await node.listenAdmin('127.0.0.1:0')

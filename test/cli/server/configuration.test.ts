@@ -58,9 +58,8 @@ const DEFAULTS = {
   secretFile: null,
   allowPeers: [],
   seeds: [],
-  requireJoin: false,
-  waitForSeeds: false,
-  startWaitMs: null,
+  waitForSeeds: true,
+  startWaitMs: 30_000,
   seedsListAllNodes: false,
   ignoreEvidence: [],
   rules: 'rules.yaml',
@@ -197,8 +196,8 @@ describe('options', () => {
 })
 
 it('may be true and false in the file, without quotes', () => {
-  const config = file('requireJoin: true\n')
-  expect(optionsOf({ flags: { config } })).toMatchObject({ requireJoin: true })
+  const config = file('waitForSeeds: false\n')
+  expect(optionsOf({ flags: { config } })).toMatchObject({ waitForSeeds: false })
 })
 
 it.each([

@@ -1,31 +1,24 @@
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
-import { endOfStartWait } from '../../../src/cli/server/start-wait.ts'
+import { expect, test } from 'vitest'
+import { StartWait } from '../../../src/cli/server/start-wait.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'weir-start-wait-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const DAY_MS = 86_400_000
 
-async function afterFirstStart(name: string, agoMs: number): Promise<number> {
-  const dataDir = join(folder, name)
-  expect(await endOfStartWait(30_000, dataDir)).toBe(30_000)
-  const time = new Date(Date.now() - agoMs)
-  utimesSync(join(dataDir, 'first-start'), time, time)
-  return endOfStartWait(30_000, dataDir)
-}
-
-test('a node that starts again does not wait a second time', async () => {
-  expect(await afterFirstStart('again', performance.now() + 60_000)).toBeLessThan(0)
+test('a node that has crashed goes on with its wait', () => {
+  const wait = new StartWait(DAY_MS)
+  wait.resume(DAY_MS / 2)
+  expect(wait.isOver()).toBe(false)
+  wait.resume(DAY_MS)
+  expect([wait.isOver(), wait.isOverInProcess]).toEqual([true, false])
 })
 
-test('a clock that was set back does not make the wait longer', async () => {
-  expect(await afterFirstStart('back', -3_600_000)).toBe(30_000)
+test('a further attempt to start does not begin the wait again', () => {
+  const wait = new StartWait(performance.now())
+  wait.resume(0)
+  expect(wait.isOver()).toBe(true)
 })
 
-test('without a usable data directory, the wait begins with the process', async () => {
-  writeFileSync(join(folder, 'file'), '')
-
-  expect(await endOfStartWait(30_000, join(folder, 'file'))).toBe(30_000)
-  expect(await endOfStartWait(30_000, null)).toBe(30_000)
+test('the wait `none` has no end', () => {
+  const wait = new StartWait(null)
+  wait.resume(DAY_MS)
+  expect(wait.isOver()).toBe(false)
 })

@@ -37,8 +37,9 @@ describe('workers', () => {
     expect(new Set(workerValues('listen', { listen }).map(String))).toEqual(new Set([listen]))
   })
 
-  it('do not wait for other nodes, so that the first one can start', () => {
-    expect(workerValues('requireJoin', { requireJoin: 'true' })).toEqual([false, false, false])
+  it('wait for the seeds of their host, but not for each other', () => {
+    expect(workerValues('waitForSeeds', { seeds: 'b:4001' })).toEqual([true, true, true])
+    expect(workerValues('waitForSeeds', {})).toEqual([false, false, false])
   })
 
   it('use consecutive ports from the configured one on', () => {

@@ -6,8 +6,8 @@ import { PATIENCE_MS } from '../../support/patience.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
 import { type RealNode, within } from '../../support/processes/real-node.ts'
 
-// A node whose seeds do not answer enforces the full limits alone. This looks healthy, so the log,
-// `weir doctor` and the live page say it.
+// A node that does not wait for its silent seeds enforces the full limits alone. This looks healthy, so
+// the log, `weir doctor` and the live page say it.
 
 const cluster = new RealCluster()
 let node: RealNode
@@ -15,7 +15,11 @@ let node: RealNode
 beforeAll(async () => {
   await cluster.prepare()
   // No node answers multicast questions of this cluster, and no error shows it.
-  node = await cluster.launch('n1', ['mdns'], ['--cluster-name', `alone-${process.pid}`])
+  node = await cluster.launch(
+    'n1',
+    ['mdns'],
+    ['--cluster-name', `alone-${process.pid}`, '--wait-for-seeds', 'false'],
+  )
   await within(PATIENCE_MS, async () => (await fetch(`${node.url}/readyz`)).ok)
 })
 afterAll(() => cluster.stop())

@@ -324,6 +324,6 @@ test('if a worker cannot start, all processes end and the error is printed', () 
   const args = [WEIR_COMMAND, ...serveArgs('--data-dir', join(folder, 'data'))]
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   expect(status).toBe(EXIT_CODES.configuration)
-  expect(stderr).toContain('weir: the node cannot start: EEXIST')
+  expect(stderr).toContain('weir: the node cannot start: cannot write to the data directory')
   expect(stderr).toContain('weir: w-1 ended with exit code 3')
 })

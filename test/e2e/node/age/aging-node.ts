@@ -93,7 +93,7 @@ export class AgingNode {
       rules: this.#files.rules,
       keysMax: 1_000,
       clock: { nowMs: () => Date.now() + this.#skippedMs },
-      cluster: { seeds: this.node.peer, secretFile: this.#files.secret, requireJoin: true },
+      cluster: { seeds: this.node.peer, secretFile: this.#files.secret },
     })
     try {
       await within(PATIENCE_MS, async () => peer.readiness().ready, 5).catch(() => {
