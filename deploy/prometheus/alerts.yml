@@ -201,6 +201,14 @@ groups:
           action: "free space on the disk of its data directory, or make it writable"
           runbook: docs/operation/alerts.md#weirsnapshotsmissing
 
+      - alert: WeirFilesDamaged
+        expr: rate_limiter_damaged_files > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files at its start, so counts or limits may be missing"
+          action: "check the disk, and restore a backup if counts or limits are missing. Then delete these files"
+          runbook: docs/operation/alerts.md#weirfilesdamaged
+
       - alert: WeirRolloutReverted
         expr: max by (job, of) (rate_limiter_rollout_info{state="reverted"}) unless max by (job, of) (rate_limiter_rollout_info{state="reverted"} offset 1h)
         labels: { severity: info }

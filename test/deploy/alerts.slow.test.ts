@@ -182,6 +182,10 @@ const CASES: Readonly<Record<string, Case>> = {
     fault: { [`rate_limiter_keys_evicted_total{${NODE}}`]: '0+1x99' },
     health: { [`rate_limiter_keys_evicted_total{${NODE}}`]: '9x99' },
   },
+  WeirFilesDamaged: {
+    fault: { [`rate_limiter_damaged_files{${NODE}}`]: '1x99' },
+    health: { [`rate_limiter_damaged_files{${NODE}}`]: '1x3 0x99' },
+  },
   WeirSnapshotsMissing: {
     fault: { [`rate_limiter_snapshot_timestamp_seconds{${NODE}}`]: '1x99' },
     otherFaults: [{ [`rate_limiter_snapshots_total{${NODE},result="failed"}`]: '0+1x99' }],
