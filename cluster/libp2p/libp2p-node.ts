@@ -43,6 +43,8 @@ export interface CreateLibp2pOptions extends GossipOptions {
   readonly privateKey: PrivateKey
   /** The only pre-shared key, or keys that may change. */
   readonly preSharedKey: Uint8Array | AcceptedKeys | undefined
+  /** See `NodeStart`. Default: false. */
+  readonly isStarting?: () => boolean
   readonly listen: readonly string[]
   readonly isAllowed: (peer: NodeId) => boolean
   /** Called for each peer that has connected to this node, before `isAllowed`. */
@@ -67,7 +69,7 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
     preSharedKey instanceof AcceptedKeys
       ? preSharedKey
       : new AcceptedKeys(preSharedKey && [preSharedKey])
-  const protector = new KeyringProtector(keys)
+  const protector = new KeyringProtector(keys, options.isStarting)
   const node = await createLibp2p({
     start: false,
     privateKey: options.privateKey,

@@ -46,6 +46,13 @@ import {
 import { DuplicateIdentity } from './security/duplicate-identity.ts'
 import { createIdentity, nodeIdOf } from './security/identity.ts'
 
+/** How far the start of a node is. Nodes that still start do not refuse a node that has one of these. */
+export interface NodeStart {
+  /** Whether the node has ever passed its probes. Also a node with another key learns that. */
+  isOver: boolean
+  hasStartedPeer: boolean
+}
+
 export interface Libp2pTransportOptions {
   /** This node's identity. Without it, the node has a new one at each start. */
   readonly privateKey?: PrivateKey
@@ -85,6 +92,8 @@ export interface Libp2pTransportOptions {
   readonly dialTimeoutMs?: number
   /** Only these peers may connect and be heard. Default: all peers. */
   readonly allow?: readonly NodeId[]
+  /** The caller keeps it up to date. Default: the node has started. */
+  readonly start?: Readonly<NodeStart>
   /**
    * Called for every fault that is not fatal. Unlike the listener, it may be called at any time.
    */
@@ -102,6 +111,8 @@ export interface Libp2pTransport extends Transport, Discovery {
   readonly addresses: readonly string[]
   /** Whether the node was started with seeds, and one may lead to another node. */
   readonly hasOtherSeed: boolean
+  /** Whether a node that has started is among the refused links. */
+  readonly isRefusedByStartedNode: boolean
   /**
    * For a transport with a `preSharedKey`: from now on it dials with the first of these keys, and
    * accepts all of them. Open links stay; see `peersWithoutKey`.
@@ -144,6 +155,7 @@ export async function createLibp2pTransport(
   const node = await createLibp2pNode({
     privateKey,
     preSharedKey: keys,
+    isStarting: () => options.start?.isOver === false,
     listen: await Promise.all(listen.map(findListenAddress)),
     topic: options.topic,
     fanout: options.fanout,
@@ -199,6 +211,7 @@ class Libp2pAdapter implements Libp2pTransport {
   readonly #gater: ConnectionGater
   readonly #onFault: OnFault
   readonly #topic: string
+  readonly #nodeStart: Readonly<NodeStart> | undefined
   readonly #announce: readonly PeerAddress[]
   readonly #links: Links
   readonly #directLinks: DirectLinks
@@ -223,6 +236,7 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#gater = gater
     this.#onFault = onFault
     this.#topic = options.topic
+    this.#nodeStart = options.start
     this.#announce = options.announce
     this.#links = new Links(
       { node, sharedPort, silentPeers, self, onFault },
@@ -393,7 +407,12 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   listRefusedLinks(isNew: boolean): readonly string[] {
-    return this.#dialler.refusedLinks.list(performance.now(), isNew)
+    const { isOver = true, hasStartedPeer } = this.#nodeStart ?? {}
+    return this.#dialler.refusedLinks.list(performance.now(), isNew, !isOver && !hasStartedPeer)
+  }
+
+  get isRefusedByStartedNode(): boolean {
+    return this.#dialler.refusedLinks.includeStartedNode
   }
 
   addPeer(peer: NodeId, addresses: readonly string[]): void {

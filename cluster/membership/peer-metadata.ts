@@ -37,6 +37,8 @@ export class PeerMetadataTable {
   #own: NodeDescription | undefined
   /** Rises with each description that a peer sends. */
   revision = 0
+  /** Whether this node and one that places keys differently will agree by themselves, which needs no report. */
+  willAgreeWith: (description: NodeDescription) => boolean = () => false
 
   constructor(own: NodeDescription | undefined, membership: LinkedPeers, outbox: Outbox) {
     this.#own = own
@@ -170,6 +172,25 @@ export class PeerMetadataTable {
     return true
   }
 
+  /** See `NodeDescription.isStarting`. */
+  setStarting(isStarting: boolean): void {
+    if (this.#own === undefined) return
+    this.#own = { ...this.#own, isStarting: isStarting || undefined }
+    this.#sendChange()
+    this.#sendToIncompatible()
+  }
+
+  /** See `NodeDescription.hashesSinceMs`. A change matters only to peers with other hashes. */
+  setHashesSince(hashesSinceMs: number | undefined): void {
+    if (this.#own === undefined || this.#own.hashesSinceMs === hashesSinceMs) return
+    this.#own = { ...this.#own, hashesSinceMs }
+    this.#sendToIncompatible()
+  }
+
+  #sendToIncompatible(): void {
+    for (const peer of this.incompatiblePeers()) if (!this.#tooOld.has(peer)) this.onLinkUp(peer)
+  }
+
   /** A linked peer that is no member yet has the former description, and gets none when it becomes one. */
   #sendChange(): void {
     const peers = new Set(this.#membership.linkedPeers())
@@ -192,7 +213,7 @@ export class PeerMetadataTable {
     const { release = OLDEST_MEMBER_RELEASE } = description
     if (isBefore(release, OLDEST_MEMBER_RELEASE)) this.#refuseOldPeer(peer)
     else this.#tooOld.delete(peer)
-    if (wasReported || !this.placesKeysDifferently(peer)) return
+    if (wasReported || !this.placesKeysDifferently(peer) || this.willAgreeWith(description)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
   }
 

@@ -17,7 +17,8 @@ export function encodeDescription(description: NodeDescription): unknown[] {
   const { release, keyPlacement, copies, forgetAfterMs, capacity, region, counters } = description
   // One `nil` stands for absent counters. Absent fields at the end are left out.
   const lists = counters ? [counters.used, counters.idle] : [undefined]
-  const last = [...lists, zone, isDraining, hasOlderMembers]
+  const { isStarting, hashesSinceMs } = description
+  const last = [...lists, zone, isDraining, hasOlderMembers, isStarting, hashesSinceMs]
   while (last.length > 0 && last.at(-1) === undefined) last.pop()
   const later = capacity === undefined ? [] : [capacity, region, ...last]
   const optional = [release, keyPlacement, copies, forgetAfterMs, ...later]
@@ -39,6 +40,8 @@ export function decodeDescription(frame: FrameReader): NodeDescription {
     zone: frame.optional((item) => item.string(ZONE_BYTES_MAX)),
     isDraining: frame.optional((item) => item.boolean()),
     hasOlderMembers: frame.optional((item) => item.boolean()),
+    isStarting: frame.optional((item) => item.boolean()),
+    hashesSinceMs: frame.optional((item) => item.uint()),
   }
 }
 

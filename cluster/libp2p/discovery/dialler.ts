@@ -10,6 +10,7 @@ import {
   EAGER_CONNECTION_DELAY_MS,
   LOOKUP_LATE_MS,
 } from '../resource-limits.ts'
+import { isOfStartingNode } from '../security/connection-protector.ts'
 import type { Answer, Family, NameResolver } from './name-resolver.ts'
 import {
   formatPeerAddress,
@@ -186,10 +187,12 @@ export class Dialler {
     signal: AbortSignal,
     kind: DialKind,
   ): Promise<DialOutcome> {
-    let isAnswered = false
+    let [isAnswered, isStarting] = [false, false]
     let timeout: AbortSignal | undefined
-    const onProgress = ({ type }: { readonly type: string }) => {
-      isAnswered ||= type === ANSWERED
+    const onProgress = ({ type, detail }: { readonly type: string; readonly detail: unknown }) => {
+      if (type !== ANSWERED) return
+      isAnswered = true
+      isStarting = isOfStartingNode(detail as Uint8Array)
     }
     try {
       if (kind !== 'overlay') {
@@ -214,7 +217,7 @@ export class Dialler {
       if (!signal.aborted) this.#reportFailure(ip, peer, thrown)
       const isLate = timeout?.aborted === true || asError(thrown).name === 'TimeoutError'
       if (!signal.aborted)
-        this.refusedLinks.onFailure(ip, peer, { isAnswered, isLate }, performance.now())
+        this.refusedLinks.onFailure(ip, peer, { isAnswered, isLate, isStarting }, performance.now())
       return { type: errorCodeOf(asError(thrown)) === 'ECONNREFUSED' ? 'refused' : 'failed' }
     }
   }

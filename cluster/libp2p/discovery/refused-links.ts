@@ -3,7 +3,7 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import { REFUSED_AGAIN_MS, REFUSED_LINK_MS } from '../resource-limits.ts'
 
-/** The progress event of a dial whose other end has sent something. */
+/** The progress event of a dial whose other end has sent something. Its detail has these bytes. */
 export const ANSWERED = 'weir:answered'
 
 interface Answer {
@@ -16,6 +16,14 @@ interface Answer {
   endedMs?: number
   /** Whether that has happened again, `REFUSED_AGAIN_MS` later. */
   isRepeated?: boolean
+  /** Whether the node there has said that it has not started yet. */
+  isStarting?: boolean
+}
+
+interface Failure {
+  readonly isAnswered: boolean
+  readonly isLate: boolean
+  readonly isStarting?: boolean
 }
 
 /**
@@ -58,7 +66,7 @@ export class RefusedLinks {
   onFailure(
     address: string,
     peer: NodeId | undefined,
-    { isAnswered, isLate }: { readonly isAnswered: boolean; readonly isLate: boolean },
+    { isAnswered, isLate, isStarting = false }: Failure,
     nowMs: number,
   ): void {
     if (isLate && (!isAnswered || this.#wasLinked)) return
@@ -66,8 +74,14 @@ export class RefusedLinks {
     else this.#answers.delete(address)
     const answer = this.#answers.get(address)
     if (answer === undefined) return
+    answer.isStarting = isStarting
     if (isLate) answer.isPending = false
     else end(answer, nowMs)
+  }
+
+  /** Whether an attempt has ended without a link at a node that has started. */
+  get includeStartedNode(): boolean {
+    return [...this.#answers.values()].some((one) => one.endedMs !== undefined && !one.isStarting)
   }
 
   onLinkUp(peer: NodeId): void {
@@ -80,7 +94,7 @@ export class RefusedLinks {
    * One address for each node: a name can have an IPv4 and an IPv6 address for each. `isNew`: see
    * `Transport.listRefusedLinks`.
    */
-  list(nowMs: number, isNew: boolean): readonly string[] {
+  list(nowMs: number, isNew: boolean, withStarting = true): readonly string[] {
     if (this.#answers.size === 0) return NO_ADDRESSES
     const byNode = new Map<string, string>()
     for (const [address, answer] of this.#answers) {
@@ -89,7 +103,8 @@ export class RefusedLinks {
       const isConnected = peer !== undefined && this.#links.isConnected(peer)
       if (answer.isPending && !isConnected) end(answer, nowMs)
       if (!isConnected && nowMs - atMs > REFUSED_LINK_MS) this.#answers.delete(address)
-      else if (isNew || answer.isRepeated) byNode.set(peer ?? address, address)
+      else if ((isNew || answer.isRepeated) && (withStarting || !answer.isStarting))
+        byNode.set(peer ?? address, address)
     }
     const ip4 = [...byNode.values()].filter((address) => address.startsWith('/ip4/'))
     const ip6 = [...byNode.values()].filter((address) => !address.startsWith('/ip4/'))
@@ -113,7 +128,7 @@ export function reportAnswers(transport: Transport): Transport {
   const dial = transport.dial.bind(transport)
   transport.dial = (address, options) => {
     const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, upgradeOptions) => {
-      const onAnswer = () => options.onProgress?.({ type: ANSWERED, detail: undefined })
+      const onAnswer = (detail: Uint8Array) => options.onProgress?.({ type: ANSWERED, detail })
       connection.source = withFirstChunk(connection.source, onAnswer)
       return options.upgrader.upgradeOutbound(connection, upgradeOptions)
     }
@@ -124,10 +139,10 @@ export function reportAnswers(transport: Transport): Transport {
 
 type Source = MultiaddrConnection['source']
 
-async function* withFirstChunk(source: Source, onFirst: () => void): Source {
+async function* withFirstChunk(source: Source, onFirst: (head: Uint8Array) => void): Source {
   let isFirst = true
   for await (const chunk of source) {
-    if (isFirst) onFirst()
+    if (isFirst) onFirst(chunk.subarray())
     isFirst = false
     yield chunk
   }

@@ -4,6 +4,11 @@ import xsalsa20 from 'xsalsa20'
 import type { AcceptedKeys } from './accepted-keys.ts'
 
 const NONCE_BYTES = 24
+/**
+ * How the nonce of a node begins until it has started. A node with another key can read nothing else.
+ * The other 16 bytes keep the nonce unique.
+ */
+const STARTING_MARK = Buffer.from('starting')
 /** The first message of each dialler. */
 const GREETING = Buffer.from('\x13/multistream/1.0.0\n')
 
@@ -19,11 +24,13 @@ type Keys = readonly [primary: Uint8Array, ...others: Uint8Array[]]
  */
 export class KeyringProtector {
   readonly #keys: AcceptedKeys
+  readonly #isStarting: () => boolean
   readonly #keyOfConnection = new WeakMap<MultiaddrConnection, Uint8Array>()
 
   /** `keys` has at least one key. */
-  constructor(keys: AcceptedKeys) {
+  constructor(keys: AcceptedKeys, isStarting = () => false) {
     this.#keys = keys
+    this.#isStarting = isStarting
   }
 
   /** The key of a connection whose handshake has ended. */
@@ -49,13 +56,20 @@ export class KeyringProtector {
     const nonceSent = new Promise<void>((resolve) => {
       onNonceSent = resolve
     })
+    const nonce = randomBytes(NONCE_BYTES)
+    if (this.#isStarting()) nonce.set(STARTING_MARK)
     return {
       ...connection,
       source: decrypt(connection.source, nonceSent, (head) => open(head, keyOf(head, keys))),
       sink: (plain) =>
-        connection.sink(encrypt(plain, onNonceSent, (nonce) => open(nonce, keys[0]))),
+        connection.sink(encrypt(plain, nonce, onNonceSent, () => open(nonce, keys[0]))),
     }
   }
+}
+
+/** `head`: the first bytes that a node has sent on a connection. */
+export function isOfStartingNode(head: Uint8Array): boolean {
+  return STARTING_MARK.equals(head.subarray(0, STARTING_MARK.length))
 }
 
 type Chunks = Parameters<MultiaddrConnection['sink']>[0]
@@ -103,10 +117,10 @@ class ConnectionCiphers {
 
 async function* encrypt(
   plain: Chunks,
+  nonce: Uint8Array,
   onNonceSent: () => void,
-  open: (nonce: Uint8Array) => Crypt,
+  open: () => Crypt,
 ): AsyncGenerator<Uint8Array> {
-  const nonce = randomBytes(NONCE_BYTES)
   try {
     yield nonce
   } finally {
@@ -114,7 +128,7 @@ async function* encrypt(
   }
   let crypt: Crypt | undefined
   for await (const chunk of plain) {
-    crypt ??= open(nonce)
+    crypt ??= open()
     yield crypt(chunk.subarray())
   }
 }

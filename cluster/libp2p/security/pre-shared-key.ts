@@ -16,7 +16,7 @@ export function generatePreSharedKey(): Uint8Array {
  * Returns the key in a key file, given as bytes and as text. Throws an error that describes the expected format,
  * and begins with `where`.
  *
- * All bytes of the file decide where keys are placed, also line breaks. Therefore a file in the
+ * The first node of a cluster derives its hashes from all bytes, also from line breaks. Therefore a file in the
  * standard format is returned as it is, and others are converted to it.
  */
 export function toPreSharedKey(content: Buffer, text: string, where: string): Uint8Array {
