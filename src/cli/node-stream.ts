@@ -65,6 +65,14 @@ export async function streamRequest<Result>(
       await body.dump()
       throw new NotReachedError(address, `a proxy has answered ${status}`)
     }
+    if (status === 503 && fields['retry-after'] !== undefined) {
+      const { message } = errorFromResponse(address, {
+        status,
+        headers: fields,
+        body: await body.json(),
+      })
+      throw new NotReachedError(address, message)
+    }
     if (status !== 200) {
       throw errorFromResponse(address, { status, headers: fields, body: await body.json() })
     }

@@ -15,6 +15,7 @@ import {
   retireKeys,
 } from '../../runtime/cluster/keyring/keyring.ts'
 import { formatKeyring } from '../../runtime/cluster/keyring/keyring-format.ts'
+import { hashesOfUsualCopies, idsOfCopies } from '../../runtime/cluster/keyring/line-ends.ts'
 import { readSecretFile, type SecretFile } from '../../runtime/cluster/keyring/secret-file.ts'
 import { expandHome } from '../expand-home.ts'
 import type { AccessOptions } from '../node-client.ts'
@@ -56,7 +57,8 @@ export async function addKey(
   const key = clusterKeyOf(Buffer.from(preSharedKeyText()))
   if (out !== undefined && (await lstat(expandHome(out)).catch(() => undefined)) !== undefined)
     throw refusal(`${out} already exists, and is never overwritten: choose another name`)
-  await write(out ?? file, { ...keyring, keys: [...keyring.keys, key] })
+  const copies = format === 'key' && { otherHashes: hashesOfUsualCopies(keyring.primary.bytes) }
+  await write(out ?? file, { ...keyring, ...copies, keys: [...keyring.keys, key] })
   terminal.print(`added key ${key.id}`)
   terminal.printError(nextStep(out ?? file, 'use'))
   return 'ok'
@@ -112,11 +114,15 @@ export async function waitForKeys(
   { file, admin, timeout, ...access }: WaitOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const wanted = keysText(primaryFirst((await readFileOrInput(file)).keyring).map(({ id }) => id))
+  const { keyring } = await readFileOrInput(file)
+  const wanted = keysText(primaryFirst(keyring).map(({ id }) => id))
+  const [first = keyring.primary] = keyring.keys
+  const idsOfFirst = idsOfCopies(first.bytes)
+  const inFile = (id: string) => (idsOfFirst.has(id) ? first.id : id)
   const endMs = performance.now() + timeout * 1_000
   for (let shown = ''; ; await delay(WAIT_INTERVAL_MS)) {
     const members = keysOfMembers(await fetchNodeStatus(admin, access))
-    const behind = members.filter(({ text }) => text !== wanted)
+    const behind = members.filter(({ keys = [] }) => keysText(keys.map(inFile)) !== wanted)
     if (behind.length === 0) {
       const nodes = members.length === 1 ? 'the only node' : `all ${members.length} nodes`
       terminal.print(`${nodes}: ${wanted}`)

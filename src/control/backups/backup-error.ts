@@ -33,6 +33,13 @@ export class ClusterNotReadyError extends Error {
   }
 }
 
+/** The node starts again with the hashes of a backup, so the request has to be repeated. */
+export class HashesChangingError extends ClusterNotReadyError {
+  constructor() {
+    super('the nodes take the hashes of this backup, whose key had other line ends: try again')
+  }
+}
+
 /** Whether a later attempt may succeed. */
 export function mayPass(error: unknown): boolean {
   return error instanceof ClusterNotReadyError && !error.isLasting

@@ -10,7 +10,12 @@ import type { Driver } from '../../runtime/driver.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { changedKeysOfTiers } from '../managed/changed-keys.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
-import { changingError, InvalidBackupError, noAnswerError } from './backup-error.ts'
+import {
+  changingError,
+  HashesChangingError,
+  InvalidBackupError,
+  noAnswerError,
+} from './backup-error.ts'
 import {
   type BackupDescription,
   BackupParser,
@@ -41,7 +46,11 @@ export interface BackupRestorerDependencies {
   readonly pacer: Pacer
   /** The fingerprint of the cluster, in hexadecimal digits. */
   readonly cluster: string
+  readonly followBackup: FollowBackup
 }
+
+/** Lets the cluster take the hashes of a backup with another fingerprint, if it can. */
+export type FollowBackup = (cluster: string) => 'changing' | 'too late' | 'other key'
 
 export interface RestoreOptions {
   /** How long it waits for members that change or do not answer, each time. */
@@ -53,6 +62,8 @@ export interface RestoreOptions {
 /** Merges backups into the cluster. All steps are merges, so each may be repeated. */
 export class BackupRestorer {
   readonly #dependencies: BackupRestorerDependencies
+  /** Whether this node is about to start again, with the hashes of a backup. */
+  #isChanging = false
 
   constructor(dependencies: BackupRestorerDependencies) {
     this.#dependencies = dependencies
@@ -68,12 +79,15 @@ export class BackupRestorer {
     { waitMs, acceptsOld }: RestoreOptions,
   ): Promise<RestoreReport & { readonly backup: BackupDescription }> {
     const { survey, pacer } = this.#dependencies
+    if (this.#isChanging) throw new HashesChangingError()
     const parser = new BackupParser()
     const records = await pacer.run(() => parser.add(bytes))
     const backup = parser.finish()
     for (const record of records) await pacer.run(() => verifyRecord(record))
     this.#assertUsable(backup, acceptsOld)
+    // Only a node that knows its members knows how old its cluster is.
     await survey.retry(waitMs, () => survey.take())
+    this.#assertSameHashes(backup)
 
     let report = NOTHING_RESTORED
     for (const { content } of records.filter(({ type }) => type === 'limits')) {
@@ -100,13 +114,20 @@ export class BackupRestorer {
       timeline.add({ type: 'restore_incomplete', name }, driver.timeMs())
   }
 
-  #assertUsable({ cluster, timeMs, limits }: BackupDescription, acceptsOld: boolean): void {
+  #assertSameHashes({ cluster }: BackupDescription): void {
+    if (cluster === this.#dependencies.cluster) return
+    const outcome = this.#dependencies.followBackup(cluster)
+    this.#isChanging ||= outcome === 'changing'
+    if (this.#isChanging) throw new HashesChangingError()
+    const message =
+      outcome === 'other key'
+        ? 'it belongs to a cluster with another secret or name, whose keys have other hashes: start the nodes with the secret file of that cluster'
+        : 'its cluster had this key with other line ends, and only a new cluster of this release can take its hashes: start all nodes with empty data directories, and restore within an hour'
+    throw new InvalidBackupError('foreign', message)
+  }
+
+  #assertUsable({ timeMs, limits }: BackupDescription, acceptsOld: boolean): void {
     const ageMs = this.#dependencies.driver.timeMs() - timeMs
-    if (cluster !== this.#dependencies.cluster) {
-      const message =
-        'it belongs to a cluster with another secret or name, whose keys have other hashes. A key that has lost its last line end, or has other line ends, is another secret, too: start the nodes with an exact copy of the secret file of that cluster'
-      throw new InvalidBackupError('foreign', message)
-    }
     if (ageMs < -ENTRY_AHEAD_MS_MAX)
       throw new InvalidBackupError('future', 'its time is in the future: correct the clocks')
     if (ageMs < ENTRY_TOMBSTONE_MS || limits === 0 || acceptsOld) return

@@ -10,7 +10,7 @@ import type { HashSecrets } from '../../runtime/cluster/hash-secrets.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
 import { ClusterNotReadyError } from './backup-error.ts'
-import { BackupRestorer, type RestoreOptions } from './backup-restorer.ts'
+import { BackupRestorer, type FollowBackup, type RestoreOptions } from './backup-restorer.ts'
 import { BackupWriter, type BackupWriterDependencies } from './backup-writer.ts'
 import { CountExports } from './count-exports.ts'
 import { CountImports } from './count-imports.ts'
@@ -34,6 +34,7 @@ export class Backups {
   readonly #writing: BackupWriterDependencies
   readonly #restorer: BackupRestorer
   #running = 0
+  #followBackup: FollowBackup = () => 'other key'
 
   constructor(dependencies: BackupsDependencies) {
     const { runtime, limits, timeline, hashSecrets } = dependencies
@@ -44,7 +45,12 @@ export class Backups {
     const shared = { driver: runtime.driver, limits, survey, pacer, cluster }
     const countImports = new CountImports(runtime, pacer)
     this.#writing = { ...shared, countExports: new CountExports(runtime, pacer) }
-    this.#restorer = new BackupRestorer({ ...shared, countImports, timeline })
+    const followBackup: FollowBackup = (other) => this.#followBackup(other)
+    this.#restorer = new BackupRestorer({ ...shared, countImports, timeline, followBackup })
+  }
+
+  onOtherHashes(followBackup: FollowBackup): void {
+    this.#followBackup = followBackup
   }
 
   /** The bytes of a backup: see `BackupWriter`. */

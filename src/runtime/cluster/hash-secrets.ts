@@ -33,6 +33,10 @@ export function encodeHashSecrets(secrets: HashSecrets): Buffer {
   return Buffer.concat([hashKey, secrets.limitIdSecret, secrets.clusterFingerprint])
 }
 
+export function isSameHashes(a: HashSecrets, b: HashSecrets): boolean {
+  return encodeHashSecrets(a).equals(encodeHashSecrets(b))
+}
+
 /** `bytes` has the length `HASH_SECRETS_BYTES`. */
 export function decodeHashSecrets(bytes: Buffer): HashSecrets {
   return {

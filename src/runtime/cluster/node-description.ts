@@ -32,7 +32,7 @@ export function describeNode(
  * points of a member on the ring. It is computed from samples, so a changed algorithm changes it
  * without any further step. Nodes with different fingerprints would enforce every limit twice.
  */
-function keyPlacementFingerprint(hashKey: KeyHash): string {
+export function keyPlacementFingerprint(hashKey: KeyHash): string {
   const hash = createHash('sha256')
   hash.update(hashHex(createRuleHasher(hashKey, 'sample rule').hash('sample key')))
   hash.update(ringPointsOf('sample member' as NodeId).join())

@@ -1,16 +1,21 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from 'pino'
 import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
-import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
+import type {
+  Libp2pTransport,
+  Libp2pTransportOptions,
+  NodeStart,
+} from '../../../cluster/libp2p/transport.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { ReservationIds } from '../checks/reservation-ids.ts'
 import type { ClusterQueries } from './cluster-queries.ts'
-import { deriveHashSecrets, type HashSecrets } from './hash-secrets.ts'
+import { deriveHashSecrets, type HashSecrets, isSameHashes } from './hash-secrets.ts'
 import { JoinProblems } from './join-problems.ts'
 import { type Keyring, primaryFirst } from './keyring/keyring.ts'
 import { KeyringReloader } from './keyring/keyring-reloader.ts'
-import { randomKeyring, readFirstKeyring } from './keyring/secret-file.ts'
+import { type HashesTest, withHashes } from './keyring/line-ends.ts'
+import { randomKeyring, readSecretFile, type SecretFile } from './keyring/secret-file.ts'
 import { createFaultLog } from './transport-fault-log.ts'
 
 const CLUSTER_NAME = 'weir'
@@ -30,6 +35,12 @@ export interface Network {
   readonly joinProblems: JoinProblems
   /** Whether the secret file could not be read. The node has a random key then, which no other node shares. */
   readonly lacksKey: boolean
+  /** Whether the node has stored files, and all are of another cluster key. */
+  readonly hasForeignFiles: boolean
+  /** It lasts as long as the identity of the node. */
+  readonly start: NodeStart
+  /** What `openAgain` uses, if the secret file gives it. At first, the same as `hashSecrets`. */
+  nextHashes: HashSecrets
   /** Applies the keyring and its changes until the result is closed. Undefined without a secret file. */
   followKeyring(
     queries: ClusterQueries,
@@ -43,54 +54,85 @@ export interface Network {
 /** What peers know of a node. */
 type Endpoint = Required<Pick<Libp2pTransportOptions, 'privateKey' | 'listen'>>
 
-/** Reads the secret, and opens the port for peers. No peer is dialled before the driver starts. */
+/** What a network takes over from the one that it replaces. */
+interface FormerNetwork {
+  readonly endpoint: Endpoint | undefined
+  readonly start: NodeStart
+  readonly hashes: HashSecrets
+}
+
+/**
+ * Reads the secret, and opens the port for peers. No peer is dialled before the driver starts.
+ * `stored` recognises the hashes of each stored file, and begins with the most important one.
+ */
 export async function openNetwork(
   options: ClusterOptions | false | undefined,
   log: Logger,
   mayLackKey = false,
-  former?: Endpoint,
+  stored: readonly HashesTest[] = [],
+  former?: FormerNetwork,
 ): Promise<Network> {
   const cluster = options || {}
   const { secretFile } = cluster
   let lacksKey = false
   // The `KeyringReloader` reports the error.
-  const startWithoutKey = (error: unknown) => {
+  const startWithoutKey = (error: unknown): SecretFile => {
     if (!mayLackKey) throw error
     lacksKey = true
-    return randomKeyring()
+    return { format: 'keyring', keyring: randomKeyring() }
   }
-  const keyring =
-    secretFile === undefined
-      ? undefined
-      : await readFirstKeyring(secretFile, log).catch(startWithoutKey)
+  const file =
+    secretFile === undefined ? undefined : await readSecretFile(secretFile).catch(startWithoutKey)
+  const isFormer: HashesTest[] = former ? [(hashes) => isSameHashes(hashes, former.hashes)] : []
+  const known = file && findKeyring(file, [...isFormer, ...stored])
+  const keyring = known ?? file?.keyring
+  const start = former?.start ?? { isOver: false, hasStartedPeer: false }
   const joinProblems = new JoinProblems(log, cluster.seeds ?? [], keyring !== undefined)
   const { transport, endpoint } = options
-    ? await openTransport(cluster, keyring, { log, joinProblems }, former)
+    ? await openTransport(cluster, keyring, { log, joinProblems, start }, former?.endpoint)
     : {}
   // A cluster without a secret uses its name instead.
   const name = Buffer.from(cluster.name ?? CLUSTER_NAME)
   const reservationIds = new ReservationIds(keyring?.primary.bytes ?? name)
-  return {
+  const hashSecrets = keyring?.hashSecrets ?? deriveHashSecrets(name)
+  const network: Network = {
     transport,
-    hashSecrets: keyring?.hashSecrets ?? deriveHashSecrets(name),
+    hashSecrets,
     logSecret: keyring ? undefined : (endpoint?.privateKey.raw ?? randomBytes(32)),
     reservationIds,
     joinProblems,
     lacksKey,
+    hasForeignFiles: stored.length > 0 && known === undefined,
+    start,
+    nextHashes: hashSecrets,
     followKeyring(queries, mayChangeCluster) {
-      if (secretFile === undefined || keyring === undefined || transport === undefined) return
+      if (secretFile === undefined || !file || !keyring || !transport) return
       const dependencies = { transport, reservationIds, queries, log, lacksKey, mayChangeCluster }
-      return new KeyringReloader(dependencies, secretFile, keyring)
+      return new KeyringReloader(dependencies, secretFile, file, keyring)
     },
     close: () => transport?.stop(),
-    openAgain: () => openNetwork(options, log, mayLackKey, endpoint),
+    openAgain: () =>
+      openNetwork(options, log, mayLackKey, stored, {
+        endpoint,
+        start,
+        hashes: network.nextHashes,
+      }),
   }
+  return network
+}
+
+function findKeyring(file: SecretFile, tests: readonly HashesTest[]): Keyring | undefined {
+  for (const test of tests) {
+    const keyring = withHashes(file, test)
+    if (keyring !== undefined) return keyring
+  }
+  return undefined
 }
 
 async function openTransport(
   cluster: ClusterOptions,
   keyring: Keyring | undefined,
-  { log, joinProblems }: { readonly log: Logger; readonly joinProblems: JoinProblems },
+  { log, joinProblems, start }: Pick<Network, 'joinProblems' | 'start'> & { readonly log: Logger },
   former: Endpoint | undefined,
 ): Promise<{ transport: Libp2pTransport; endpoint: Endpoint }> {
   // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
@@ -112,7 +154,7 @@ async function openTransport(
   }
   const transport = await createLibp2pTransport({
     privateKey,
-    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys }),
+    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys, start }),
     listen,
     announce: cluster.advertise ?? [],
     topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,

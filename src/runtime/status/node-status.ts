@@ -136,8 +136,8 @@ function memberReport(
 
 function settingsOf(description: NodeDescription | undefined): Settings | null {
   if (description === undefined) return null
-  const { release, keyPlacement, region, zone, capacity, counters, isDraining, ...settings } =
-    description
+  const { release, keyPlacement, region, zone, capacity, counters, ...rest } = description
+  const { isDraining, isStarting, hashesSinceMs, ...settings } = rest
   return settings
 }
 

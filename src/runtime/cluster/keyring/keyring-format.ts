@@ -1,4 +1,9 @@
-import { decodeHashSecrets, encodeHashSecrets, HASH_SECRETS_BYTES } from '../hash-secrets.ts'
+import {
+  decodeHashSecrets,
+  encodeHashSecrets,
+  HASH_SECRETS_BYTES,
+  type HashSecrets,
+} from '../hash-secrets.ts'
 import {
   type ClusterKey,
   clusterKeyOf,
@@ -17,6 +22,8 @@ const TITLE = 'weir keyring'
 const VERSION = 1
 const END = 'end'
 const COMMENT = '# Keep this file secret, and change it with "weir keyring".'
+/** A comment, because version 1 has no such line. */
+const OTHER_HASHES = '# or hashes'
 const RESTORE = 'copy the file again from a node that works'
 
 interface Line {
@@ -29,7 +36,8 @@ type Entry =
   | ({ readonly kind: 'primary' | 'accepted' } & ClusterKey)
   | ({ readonly kind: 'retired' } & RetiredKey)
 
-export function formatKeyring({ hashSecrets, keys, primary, retired }: Keyring): string {
+export function formatKeyring(keyring: Keyring): string {
+  const { hashSecrets, otherHashes = [], keys, primary, retired } = keyring
   const line = (kind: string, id: string, value: Uint8Array) =>
     `${kind} ${id} ${Buffer.from(value).toString('base64url')}`
   const hashes = encodeHashSecrets(hashSecrets)
@@ -37,6 +45,7 @@ export function formatKeyring({ hashSecrets, keys, primary, retired }: Keyring):
     `${TITLE} ${VERSION}`,
     COMMENT,
     line('hashes', idOf(hashes), hashes),
+    ...otherHashes.map(encodeHashSecrets).map((other) => line(OTHER_HASHES, idOf(other), other)),
     ...keys.map(({ id, bytes }) => line(id === primary.id ? 'primary' : 'accepted', id, bytes)),
     ...retired.map(({ id, signingKey, untilMs }) => {
       return `${line('retired', id, signingKey)} ${new Date(untilMs).toISOString()}`
@@ -73,7 +82,18 @@ export function parseKeyring(text: string, where: string): Keyring {
     ids.add(entry.id)
     return entry
   })
-  return toKeyring(entries, where)
+  const otherHashes = parseOtherHashes(text)
+  return { ...toKeyring(entries, where), ...(otherHashes.length > 0 && { otherHashes }) }
+}
+
+function parseOtherHashes(text: string): HashSecrets[] {
+  const lines = text.matchAll(new RegExp(`${OTHER_HASHES}\\s+(\\S+)\\s+(\\S+)`, 'g'))
+  return [...lines].flatMap(([, ...words]) => {
+    const entry = parseEntry(['hashes', ...words])
+    return typeof entry !== 'string' && entry.kind === 'hashes'
+      ? decodeHashSecrets(entry.bytes)
+      : []
+  })
 }
 
 function toKeyring(entries: readonly Entry[], where: string): Keyring {

@@ -1,13 +1,14 @@
 import { unwatchFile, watchFile } from 'node:fs'
 import type { Logger } from 'pino'
 import type { Libp2pTransport } from '../../../../cluster/libp2p/transport.ts'
-import { lastingKeyOf, type ReservationIds } from '../../checks/reservation-ids.ts'
+import { lastingKeyOf, type ReservationIds, signingKeyOf } from '../../checks/reservation-ids.ts'
 import type { KeyringStatus } from '../../node-api.ts'
 import type { ClusterQueries } from '../cluster-queries.ts'
-import { encodeHashSecrets } from '../hash-secrets.ts'
+import { type HashSecrets, isSameHashes } from '../hash-secrets.ts'
 import { KeyProofs } from './key-proofs.ts'
 import { type ClusterKey, type Keyring, primaryFirst } from './keyring.ts'
 import { formatKeyring } from './keyring-format.ts'
+import { type HashesTest, idsOfCopies, withHashes } from './line-ends.ts'
 import { readSecretFile, type SecretFile } from './secret-file.ts'
 
 const POLL_INTERVAL_MS = 1_000
@@ -34,14 +35,26 @@ export class KeyringReloader {
   readonly #dependencies: KeyringReloaderDependencies
   readonly #path: string
   readonly #proofs: KeyProofs
+  /** The oldest key at the start. Its line ends may differ from those in the file. */
+  readonly #firstKey: Uint8Array
   #keyring: Keyring
+  /** The last file that was applied. */
+  #file: SecretFile
   #refused: string | undefined
   #reloading: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor(dependencies: KeyringReloaderDependencies, path: string, keyring: Keyring) {
+  /** `keyring`: that of `file`, with the hashes that the node uses. */
+  constructor(
+    dependencies: KeyringReloaderDependencies,
+    path: string,
+    file: SecretFile,
+    keyring: Keyring,
+  ) {
     this.#dependencies = dependencies
     this.#path = path
+    this.#file = file
+    this.#firstKey = (keyring.keys[0] ?? keyring.primary).bytes
     this.#keyring = keyring
     this.#proofs = new KeyProofs({ ...dependencies, keys: () => this.#keyring.keys })
     this.#applyToReservations()
@@ -54,6 +67,11 @@ export class KeyringReloader {
   get status(): KeyringStatus {
     const keys = primaryFirst(this.#keyring).map(({ id }) => id)
     return this.#refused === undefined ? { keys } : { keys, refused: this.#refused }
+  }
+
+  /** The hashes that the cluster key gives with other line ends, if they pass the test. */
+  findHashes(isWanted: HashesTest): HashSecrets | undefined {
+    return withHashes(this.#file, isWanted)?.hashSecrets
   }
 
   /** Never rejects. Concurrent calls run one after the other. */
@@ -79,14 +97,13 @@ export class KeyringReloader {
     void this.reload()
   }
 
-  #apply({ format, keyring }: SecretFile): void {
+  #apply(file: SecretFile): void {
     const { transport, log } = this.#dependencies
-    const hashSecrets = encodeHashSecrets(this.#keyring.hashSecrets)
-    const isOfOtherCluster = !hashSecrets.equals(encodeHashSecrets(keyring.hashSecrets))
-    this.needsRestart = isOfOtherCluster && this.#dependencies.mayChangeCluster?.() === true
+    const keyring = withHashes(file, (hashes) => isSameHashes(hashes, this.#keyring.hashSecrets))
+    this.needsRestart = keyring === undefined && this.#dependencies.mayChangeCluster?.() === true
     if (this.needsRestart) return
-    if (isOfOtherCluster)
-      throw new Error(otherClusterMessage(this.#path, { format, keyring }, this.#keyring))
+    if (keyring === undefined) throw new Error(otherClusterMessage(this.#path, file, this.#keyring))
+    this.#file = file
     this.#refused = undefined
     if (formatKeyring(keyring) === formatKeyring(this.#keyring)) return
     transport.replaceKeys(primaryFirst(keyring).map(({ bytes }) => bytes))
@@ -100,7 +117,11 @@ export class KeyringReloader {
   #applyToReservations(): void {
     const { keys, primary, retired } = this.#keyring
     const accepted = keys.filter((key) => key !== primary).map(({ bytes }) => lastingKeyOf(bytes))
-    this.#dependencies.reservationIds.replaceKeys(primary.bytes, [...accepted, ...retired])
+    const idsOfFirst = retired.length > 0 ? idsOfCopies(this.#firstKey) : undefined
+    const signed = retired.map((key) =>
+      idsOfFirst?.has(key.id) ? { ...key, signingKey: signingKeyOf(this.#firstKey) } : key,
+    )
+    this.#dependencies.reservationIds.replaceKeys(primary.bytes, [...accepted, ...signed])
   }
 
   #refuse(error: Error): void {
@@ -124,7 +145,7 @@ function otherClusterMessage(
   const textOf = ({ bytes }: ClusterKey) => Buffer.from(bytes).toString().replace(/\s/g, '')
   const { primary } = keyring
   if (former.keys.some((key) => key.id !== primary.id && textOf(key) === textOf(primary)))
-    return `${path} has the secret of another cluster, because the line ends of the key have changed. Even the last one is a part of the secret: restore an exact copy of the previous file`
+    return `${path} has the cluster key, but not the hashes of the cluster: run "weir keyring add" on an exact copy of the file with which the cluster has begun, also in its line ends`
   const fix =
     format === 'pem'
       ? 'make a keyring of the previous private key with "weir keyring add OLD --out secret.key", and use that as the secret file'

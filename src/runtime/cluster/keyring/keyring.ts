@@ -26,6 +26,8 @@ export interface RetiredKey extends ReservationKey {
 export interface Keyring {
   /** They come from the first key of the cluster, and never change. */
   readonly hashSecrets: HashSecrets
+  /** The cluster may have one of these instead: see `line-ends.ts`. */
+  readonly otherHashes?: readonly HashSecrets[]
   /** A node accepts all of them. The oldest is first. */
   readonly keys: readonly ClusterKey[]
   /** The one of `keys` with which a node dials and signs. */

@@ -1,6 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import type { Logger } from 'pino'
 import { type Keyring, keyringOf } from './keyring.ts'
 import { isKeyringText, parseKeyring } from './keyring-format.ts'
 
@@ -64,28 +63,15 @@ const JOINED_LINES =
 
 /**
  * What a secret store or a shell has done to the file. It is not undone, because nodes of earlier
- * releases could not read the same file, and the lost line ends of a key are a part of the secret.
+ * releases could not read the same file.
  */
 function describeConversion(text: string): string | undefined {
   if (/^[\w\s+/=-]+$/.test(text) && SECRET_MARK.test(decode(Buffer.from(text, 'base64'))))
     return 'is in base64: decode it with "base64 -d". In a Secret of Kubernetes, base64 belongs under "data", not "stringData"'
   if (JOINED_LINES.test(text.trim()))
-    return 'has lost its line ends, and is on one line: copy the file again with all of them, also the last. Store it as a file, not in a variable or a field of one line'
+    return 'has lost its line ends, and is on one line: copy the file again with all of them. Store it as a file, not in a variable or a field of one line'
   if (/^["'](?:weir keyring|\/key\/swarm\/)/.test(text)) return 'is in quotes: remove them'
   return undefined
-}
-
-/** Reads the file when a node starts. Warns if its copies are likely to differ. */
-export async function readFirstKeyring(path: string, log: Logger): Promise<Keyring> {
-  const { format, keyring } = await readSecretFile(path)
-  const difference = differenceFromUsual(Buffer.from(keyring.primary.bytes).toString('latin1'))
-  if (format === 'key' && difference !== undefined) {
-    log.warn(
-      { event: 'secret_unusual', path },
-      `${path} ${difference}, and nodes refuse each other if their files differ in one character. Copy this file unchanged to all nodes, or change the key with "weir keyring", whose files may have any line ends. Or replace it on all nodes, which loses all counts: write it again with (umask 077; (cat '${path}'; echo) | tr -s '[:space:]' '\\n' > new.key)`,
-    )
-  }
-  return keyring
 }
 
 /** Undefined if there are more than `SECRET_FILE_BYTES_MAX`. */
@@ -115,14 +101,4 @@ export function randomKeyring(): Keyring {
 
 function keyFileOf(secret: Buffer): Uint8Array {
   return Buffer.from(`/key/swarm/psk/1.0.0/\n/base16/\n${secret.toString('hex')}\n`)
-}
-
-/**
- * Says how the line ends of a secret file differ from the usual ones. They cannot be corrected
- * silently, because every character of the file affects where keys are placed.
- */
-function differenceFromUsual(text: string): string | undefined {
-  if (text.includes('\r')) return 'has the line ends of Windows'
-  if (!text.endsWith('\n')) return 'has no line end after the key'
-  return /\s\n$/.test(text) ? 'has more than one line end after the key' : undefined
 }

@@ -7,17 +7,17 @@ const CHARACTERS_MAX = 8_000_000
 const ENTRY_CHARACTERS = 50
 
 /**
- * Whether a node that may start without its cluster has the right cluster key. Until that is proven, it follows
- * its secret file to any other key, and takes its counts along. Afterwards it holds the counts of its cluster,
- * and refuses the key of another one.
+ * Whether a node has the right cluster key. Until that is proven, it can take its counts along to any other
+ * key. Afterwards it holds the counts of its cluster, and refuses the key of another one.
  */
 export class UnprovenKey {
+  isProven = false
   #texts: Set<string> | undefined = new Set()
   #characters = 0
   #acceptedSinceMs: number | undefined
 
-  get isProven(): boolean {
-    return this.#texts === undefined
+  get hasTexts(): boolean {
+    return this.#texts !== undefined
   }
 
   /** The keys of checks so far. Their counts are stored under hashes that depend on the cluster key. */
@@ -33,9 +33,13 @@ export class UnprovenKey {
     this.#texts.add(structuredClone(text))
   }
 
-  /** `isAccepted`: the node is ready, and links open with all nodes that answer. */
-  observe(isAccepted: boolean, nowMs: number): void {
+  /**
+   * `isAccepted`: the node is ready, and links open with all nodes that answer. `needsTexts`: the hashes may
+   * change for another reason.
+   */
+  observe(isAccepted: boolean, nowMs: number, needsTexts = false): void {
     this.#acceptedSinceMs = isAccepted ? (this.#acceptedSinceMs ?? nowMs) : undefined
-    if (nowMs - (this.#acceptedSinceMs ?? nowMs) >= PROOF_MS) this.#texts = undefined
+    this.isProven ||= nowMs - (this.#acceptedSinceMs ?? nowMs) >= PROOF_MS
+    if (this.isProven && !needsTexts) this.#texts = undefined
   }
 }

@@ -38,8 +38,6 @@ test('an unusable file changes nothing, and is reported until it is corrected', 
     ['', 'is not a pre-shared key'],
     ['weir keyring 1\n', 'is incomplete'],
     [preSharedKeyText(), 'restore the previous file, and change its key with "weir keyring add"'],
-    [text.replaceAll('\n', '\r\n'), 'has the secret of another cluster'],
-    [text.trimEnd(), 'because the line ends of the key have changed'],
     [undefined, 'cannot be read'],
   ] as const) {
     if (content === undefined) rmSync(file)
@@ -48,9 +46,11 @@ test('an unusable file changes nothing, and is reported until it is corrected', 
     expect(logged('keyring_refused').at(-1)).toContain(reason)
     expect(await keyring()).toEqual({ ...before, refused: expect.stringContaining(reason) })
   }
-  writeFileSync(file, text)
-  await node.renewCredentials()
-  expect(await keyring()).toEqual(before)
+  for (const copy of [text.replaceAll('\n', '\r\n'), text.trimEnd(), text]) {
+    writeFileSync(file, copy)
+    await node.renewCredentials()
+    expect(await keyring()).toEqual(before)
+  }
   expect(logged('keyring_changed')).toEqual([])
 })
 

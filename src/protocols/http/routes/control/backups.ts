@@ -3,6 +3,7 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import {
   ClusterNotReadyError,
+  HashesChangingError,
   InvalidBackupError,
 } from '../../../../control/backups/backup-error.ts'
 import { encodeFailure, PART_BYTES_MAX } from '../../../../control/backups/backup-format.ts'
@@ -87,7 +88,11 @@ export function addBackupRoutes(app: FastifyInstance, { backups }: AdminServerDe
     handler: async ({ query, body = Buffer.alloc(0) }, reply) => {
       const waitMs = 1_000 * Number(query.timeout ?? TIMEOUT_SECONDS)
       const options = { waitMs, acceptsOld: query.accept_old === 'true' }
-      return reply.send(await backups.restore(body, options).catch(refuse))
+      const report = await backups.restore(body, options).catch((cause: unknown) => {
+        if (cause instanceof HashesChangingError) reply.header('retry-after', 1)
+        return refuse(cause)
+      })
+      return reply.send(report)
     },
   })
 }
