@@ -50,6 +50,8 @@ export interface EntryStore {
    * writes can be in doubt.
    */
   isConfirmed(write: EntryWrite): boolean
+  /** `write` asks `whyNot` first, and throws an `EntryError` if that resolves to a reason. */
+  guardWrites(whyNot: () => Promise<string | undefined> | undefined): void
   /** Called with every write that changes a current value, local or remote, in batches. */
   subscribe(listener: (changed: readonly EntryWrite[]) => void): void
   /** False if this node became ready before it had received all entries of its peers. */

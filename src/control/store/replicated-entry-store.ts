@@ -74,6 +74,7 @@ export class ReplicatedEntryStore implements EntryStore {
   /** Called when a peer has acknowledged writes. */
   readonly #waiting = new Set<() => void>()
   #scheduleFlush: () => void = () => undefined
+  #whyNoWrites: Parameters<EntryStore['guardWrites']>[0] | undefined
 
   constructor(dependencies: ReplicatedEntryStoreDependencies) {
     this.#dependencies = dependencies
@@ -125,6 +126,10 @@ export class ReplicatedEntryStore implements EntryStore {
     this.#listeners.push(listener)
   }
 
+  guardWrites(whyNot: Parameters<EntryStore['guardWrites']>[0]): void {
+    this.#whyNoWrites = whyNot
+  }
+
   /** `scheduleFlush` sends the messages of the node soon. */
   start(scheduleFlush: () => void): void {
     this.#scheduleFlush = scheduleFlush
@@ -139,6 +144,9 @@ export class ReplicatedEntryStore implements EntryStore {
     about: ChangeDescription,
     options: WriteOptions = {},
   ): Promise<Acknowledgement> {
+    const doubt = this.#whyNoWrites?.()
+    const refusal = doubt && (await doubt)
+    if (refusal !== undefined) throw new EntryError('not_stored', refusal)
     const submitted = this.#validate(changes, about)
     const { writes, sequences, error } = await this.#submitInChunks(submitted, options)
     const endMs = performance.now() + (options.timeoutMs ?? ENTRY_ACKNOWLEDGE_MS)

@@ -9,7 +9,7 @@ const USUAL_START_MS = 5_000
 const EXAMINE_INTERVAL_MS = 1_000
 
 interface StartProblemsDependencies {
-  readonly status: Pick<Status, 'readiness' | 'node' | 'joinProblems'>
+  readonly status: Pick<Status, 'readiness' | 'node' | 'joinProblems' | 'startGuard'>
   readonly refusals: Pick<Refusals, 'addresses'>
   /** Absent without a secret file. */
   readonly keyring?: { readonly status: KeyringStatus } | undefined
@@ -37,7 +37,7 @@ export class StartProblems {
     const ofKey: StartProblem | undefined = refused
       ? { cause: 'secret', detail: refused }
       : undefined
-    // A deployment goes on. Nodes with the wrong key are ready as soon as they outnumber the others.
+    // A deployment without quotas goes on. Nodes with the wrong key are ready as soon as they outnumber the others.
     const isStillRefused = this.current?.cause === 'refused' && refusals.addresses.length > 0
     const former = isStillRefused ? this.current : undefined
     const problem = ofKey ?? (isJoining ? this.#whyNotJoined() : undefined) ?? former
@@ -58,6 +58,11 @@ export class StartProblems {
     if (isRefused) {
       const { reason, detail = 'other nodes refuse it' } = refusal ?? {}
       return { cause: reason === 'clock' ? 'clock' : 'refused', detail }
+    }
+    if (status.startGuard?.isLockedOut) {
+      const detail =
+        'running nodes refuse it: give all nodes the same secret file, clusterName and allowPeers'
+      return { cause: 'refused', detail }
     }
     if (joinProblems.hasFoundMember) return undefined
     const { unresolved, current } = joinProblems

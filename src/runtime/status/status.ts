@@ -6,6 +6,7 @@ import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { unknownRule } from '../checks/unknown-rule.ts'
 import type { JoinProblems } from '../cluster/join-problems.ts'
+import type { StartGuard } from '../cluster/start-guard.ts'
 import type { Driver } from '../driver.ts'
 import type { ClusterStatus, KeyInspection, NodeStatus, Readiness } from '../node-api.ts'
 import { clusterStatus } from './cluster-status.ts'
@@ -30,6 +31,8 @@ export interface StatusDependencies {
 /** What a node knows about itself, its rules and its cluster. It asks no other node. */
 export class Status {
   readonly overshootForwards: OvershootForwards
+  /** Absent without a secret file. */
+  startGuard: StartGuard | undefined
   readonly #dependencies: StatusDependencies
   readonly #driver: Driver
   #rulesError: string | null = null
@@ -81,12 +84,14 @@ export class Status {
   /** Whether the node is ready, or only waits for silent seeds. */
   get isReadyButForSeeds(): boolean {
     const { membership, refusals, isTakingOver } = this.#driver.core.replica
-    const isAlone = this.#dependencies.lacksKey === true || refusals.isRefused
+    const isAlone =
+      this.#dependencies.lacksKey === true || refusals.isRefused || this.startGuard?.isHeld === true
     return membership.self.state !== 'joining' && !isTakingOver && !isAlone
   }
 
   /** Whether an application that waits for this node may start. */
   get hasStarted(): boolean {
+    if (this.startGuard?.isHeld) return false
     return this.#dependencies.isWaitOver?.() === true || this.readiness().ready
   }
 

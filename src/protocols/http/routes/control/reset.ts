@@ -4,9 +4,11 @@ import { findLimitsOfKey, isInUse } from '../../../../insight/keys/tiers-of-key.
 import type { RuleCheck, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import { secondKeyOf } from '../../../../runtime/checks/address-keys.ts'
 import { ANY_LIMITS } from '../../../../runtime/checks/last-limits.ts'
+import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
+import { sendProblem } from '../../errors/send-problem.ts'
 import { sendRejection } from '../answers/send-result.ts'
 import { toRuleCheck } from '../check/check-input.ts'
 import { AnswerBody, CheckBody } from '../check/check-schema.ts'
@@ -55,6 +57,8 @@ export function addResetRoute(
     body: ResetBody,
     response: { 200: ResetAnswer },
     handler: async ({ body }, reply) => {
+      const refusal = await status.startGuard?.whyNoChanges()
+      if (refusal !== undefined) return sendProblem(reply, problem('not_stored', refusal))
       const check = { ...toRuleCheck(body), cost: 0 }
       const key = secondKeyOf(status.book, 'reset', check)
       const all = key === undefined ? [check] : [check, { ...check, key }]
