@@ -40,7 +40,8 @@ type KeyChangesOptions = Pick<NodeOptions, 'snapshotFile' | 'limitKeys'>
 /** What a run leaves to the next one. */
 export interface KeyBequest extends DatedHashes {
   readonly formerHashes: HashSecrets
-  readonly usage: CountsByText
+  /** The former run may still admit checks while the next one opens. */
+  readonly usage: () => CountsByText
   readonly entries: EntryVersions
 }
 
@@ -91,8 +92,11 @@ export class KeyChanges {
     const isChosen = former !== undefined && isSameHashes(former.hashes, hashSecrets)
     const sinceMs = Math.min(driver.timeMs(), isChosen ? former.sinceMs : Number.POSITIVE_INFINITY)
     const changes = new KeyChanges(dependencies, options, sinceMs)
-    if (former && !isSameHashes(former.formerHashes, hashSecrets)) await changes.#inherit(former)
+    const hasChanged = former !== undefined && !isSameHashes(former.formerHashes, hashSecrets)
+    // Counts need their limits, so these come first.
+    if (hasChanged) await changes.#inheritLimits(former.entries)
     await changes.#loadFile()
+    if (hasChanged) changes.#merge(former.usage())
     changes.#tickChoice(driver.timeMs())
     driver.onTick((nowMs) => changes.#tick(nowMs))
     return changes
@@ -114,7 +118,7 @@ export class KeyChanges {
     const next = this.#choice.next ?? { hashes: formerHashes, sinceMs: this.#choice.sinceMs }
     network.nextHashes = next.hashes
     const entries = runtime.driver.core.replica.entries.versions
-    return { ...next, formerHashes, usage: this.#usage(), entries }
+    return { ...next, formerHashes, usage: () => this.#usage(), entries }
   }
 
   async close(): Promise<void> {
@@ -168,8 +172,7 @@ export class KeyChanges {
     for (const text of usage.texts) unprovenKey.onKey(text)
   }
 
-  /** Counts need their limits, so these come first. */
-  async #inherit({ entries, usage }: KeyBequest): Promise<void> {
+  async #inheritLimits(entries: EntryVersions): Promise<void> {
     const { control, book } = this.#dependencies
     const { store, ids } = control.limits
     const { writes } = convertEntries(entries, book, ids)
@@ -177,7 +180,6 @@ export class KeyChanges {
     for (let at = 0; at < writes.length && !store.isPersistent; at += STEP_ENTRIES)
       await store.restore(writes.slice(at, at + STEP_ENTRIES))
     await control.limits.settled()
-    this.#merge(usage)
   }
 
   async #loadFile(): Promise<void> {
