@@ -4,22 +4,22 @@ import { KEYS_MAX } from '../base/options/assert-node-options.ts'
 import { describeUnsupportedRuntime } from '../base/runtime.ts'
 import { openControl } from '../control/open-control.ts'
 import { readFirstRules } from '../control/reload/rules-reloader.ts'
-import { type RehashTarget, rehashCounts } from '../core/limiter/restore/rehash-counts.ts'
 import { openInsight } from '../insight/open-insight.ts'
 import { openProtocols } from '../protocols/open-protocols.ts'
 import { type CredentialFiles, Credentials } from '../protocols/server/auth/credentials.ts'
 import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
-import type { KeyringReloader } from '../runtime/cluster/keyring/keyring-reloader.ts'
 import { UnprovenKey } from '../runtime/cluster/keyring/unproven-key.ts'
 import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
 import { type Network, openNetwork } from '../runtime/cluster/open-network.ts'
 import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
-import { openRuntime, type Runtime } from '../runtime/open-runtime.ts'
+import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
+import { type KeyBequest, KeyChanges } from './cluster-key/key-changes.ts'
+import { readStoredHashes } from './cluster-key/stored-hashes.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
@@ -41,18 +41,20 @@ export interface OwnProcess {
 /** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
 export async function startNode(
   options: NodeOptions,
-  beforeJoin: (node: NodeWithBook, listeners: Pick<NodeRuns, 'listen' | 'current'>) => void | Promise<void>,
+  beforeJoin: (
+    node: NodeWithBook,
+    listeners: Pick<NodeRuns, 'listen' | 'current'>,
+  ) => void | Promise<void>,
   ownProcess?: OwnProcess,
 ): Promise<WeirNode> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)
   const log = options.log ?? pino({ level: 'silent' })
-  const first = await openRun({ ...options, log, ownProcess }, () =>
-    openNetwork(options.cluster, log, ownProcess?.mayLackKey),
+  const first = await openRun({ ...options, log, ownProcess }, async () =>
+    openNetwork(options.cluster, log, ownProcess?.mayLackKey, await readStoredHashes(options)),
   )
   const runs = new NodeRuns(first, log)
-  runs.isPinned = options.clock !== undefined
   const node = toWeirNode(runs)
   try {
     await beforeJoin(node, runs)
@@ -70,9 +72,6 @@ type RunOptions = NodeOptions & {
   readonly ownProcess: OwnProcess | undefined
 }
 
-/** Gives a new run what it takes over from the former one. */
-type Bequest = (to: RehashTarget, nowMs: number) => void
-
 /**
  * A node that lacks its cluster key would put aside the files with hashes of keys as foreign. Limits that are stored
  * with the texts of their keys fit every cluster key.
@@ -85,11 +84,11 @@ function withoutHashedFiles({ snapshotFile, usageFolder, ...options }: RunOption
 async function openRun(
   options: RunOptions,
   openPeerPort: () => Promise<Network>,
-  inherit?: Bequest,
+  keyBequest?: KeyBequest,
 ): Promise<Run> {
   const opened = new OpenComponents()
   try {
-    return await composeRun(options, openPeerPort, opened, inherit)
+    return await composeRun(options, openPeerPort, opened, keyBequest)
   } catch (error) {
     await opened.close()
     throw error
@@ -101,7 +100,7 @@ async function composeRun(
   given: RunOptions,
   openPeerPort: () => Promise<Network>,
   opened: OpenComponents,
-  inherit: Bequest | undefined,
+  keyBequest: KeyBequest | undefined,
 ): Promise<Run> {
   const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode, log } = given
   const { isWaitOver, mayLackKey } = given.ownProcess ?? {}
@@ -120,7 +119,7 @@ async function composeRun(
   const network = opened.add(await openPeerPort())
   const { transport, hashSecrets, logSecret, reservationIds, joinProblems, lacksKey } = network
   const options = lacksKey ? withoutHashedFiles(given) : given
-  const unprovenKey = mayLackKey && cluster.secretFile !== undefined ? new UnprovenKey() : undefined
+  const unprovenKey = cluster.secretFile === undefined ? undefined : new UnprovenKey()
   const nowMs = Math.floor(clock.nowMs())
   const { hashKey } = hashSecrets
   const isWorker = options.sharesDoors
@@ -145,8 +144,7 @@ async function composeRun(
     isWaitOver,
   })
   const { driver } = runtime
-  if (unprovenKey) driver.onTick((tickMs) => unprovenKey.observe(isAccepted(runtime), tickMs))
-  const mayChangeCluster = () => unprovenKey?.isProven === false
+  const mayChangeCluster = () => mayLackKey === true && unprovenKey?.isProven === false
   const keyring = opened.add(network.followKeyring(runtime.queries, mayChangeCluster))
 
   // Stored counts need the stored limits, so the snapshot is loaded after them.
@@ -155,7 +153,9 @@ async function composeRun(
   )
   const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
-  inherit?.({ limiter: core.limiter, hashKey }, driver.timeMs())
+  const ofKey = keyring &&
+    unprovenKey && { network, keyring, unprovenKey, runtime, control, book, log }
+  const keyChanges = opened.add(ofKey && (await KeyChanges.open(ofKey, given, keyBequest)))
   const restartsAlone = () =>
     options.snapshotFile === undefined &&
     !transport?.hasOtherSeed &&
@@ -191,13 +191,11 @@ async function composeRun(
     await Promise.all([credentials.renew(), keyring?.reload()])
   }
   const peerAddresses = transport?.addresses ?? []
-  const restartReason = () => whyToRestart(runtime, keyring)
-  // Counts that were made with a wrong clock are of no use.
-  const bequest: Bequest = (to, atMs) => {
-    if (!driver.needsRestart) rehashCounts(core.limiter, to, unprovenKey?.texts ?? [], atMs)
-  }
+  // A program that gives the clock also answers for it.
+  const restartReason = () =>
+    driver.needsRestart && !given.clock ? 'the clock was corrected' : keyChanges?.restartReason
   const openNext = () =>
-    openRun({ ...given, rules: control.reloader.source }, network.openAgain, bequest)
+    openRun({ ...given, rules: control.reloader.source }, network.openAgain, keyChanges?.bequeath())
   return {
     checks,
     runtime,
@@ -227,20 +225,6 @@ async function leave(
   driver.stop()
   // The checks that were still waiting are recorded in this turn of the event loop.
   await setImmediate()
-}
-
-function isAccepted({ driver, status }: Runtime): boolean {
-  return status.readiness().ready && driver.core.replica.refusals.addresses.length === 0
-}
-
-function whyToRestart(
-  { driver, status }: Runtime,
-  keyring: KeyringReloader | undefined,
-): string | undefined {
-  if (driver.needsRestart) return 'the clock was corrected'
-  // The next run could not start with a rules file that this one has refused.
-  const canFollow = keyring?.needsRestart === true && status.rulesError === null
-  return canFollow ? 'the secret file was corrected' : undefined
 }
 
 function credentialFiles(options: NodeOptions): CredentialFiles {
