@@ -261,6 +261,8 @@ export interface ForwardedDecision {
   readonly usage?: readonly UsedLimit[] | undefined
   /** The key's owner has not decided, whatever the receiver takes the sender for. */
   readonly isDegraded?: true | undefined
+  /** The deciding node misses a member, or counts of the key. The receiver may not see that. */
+  readonly isInexact?: true | undefined
 }
 
 /** Answers to forwarded checks, and the deciding node's own counts of their keys. */

@@ -91,6 +91,11 @@ export class Replica {
     return !ownershipTransfer.isPending
   }
 
+  /** Whether a decision of this key now would lack counts for which its checks usually wait. */
+  lacksCounts(hashHi: number): boolean {
+    return this.#parts.ownershipTransfer.lacksCounts || this.#parts.awaitedKeys.lacks(hashHi)
+  }
+
   /** Whether this node has just joined a large cluster, and still handles the transfers of its peers. */
   get isTakingOver(): boolean {
     return this.membership.mode.isLarge && this.#parts.ownershipTransfer.awaitsTransfers
@@ -371,7 +376,10 @@ export class Replica {
     }
     membership.setOwnState('active', nowMs)
     this.#parts.gossiper.announceState(nowMs)
-    ownershipTransfer.awaitTransfers(nowMs)
+    const unsynced = membership
+      .otherActiveMembers()
+      .filter((peer) => membership.isLinked(peer) && !antiEntropy.wasSynced(peer))
+    ownershipTransfer.awaitTransfers(unsynced, nowMs)
   }
 
   /** After a stall a check or a frame may arrive before the next tick, so these detect it, too. */

@@ -17,6 +17,8 @@ export class AwaitedKeys {
   /** The former owner of each key that is being fetched, by the position of the key. */
   readonly #fetching = new Map<number, NodeId | undefined>()
   readonly #fetched = new Set<number>()
+  /** Like `#fetching`, but also with the keys whose checks have stopped waiting. */
+  readonly #unanswered = new Map<number, NodeId | undefined>()
 
   constructor(dependencies: PushDependencies) {
     this.#dependencies = dependencies
@@ -32,11 +34,17 @@ export class AwaitedKeys {
     return this.#sourcesOf(hashHi) !== undefined && placement.owner(hashHi) === self.id
   }
 
+  /** Whether counts of the key may still be only at nodes that leave. */
+  lacks(hashHi: number): boolean {
+    return this.#sourcesOf(hashHi) !== undefined || this.#unanswered.has(hashHi)
+  }
+
   /** Returns false if the key needs no fetch. All former replicas are asked, in case the owner is late. */
   fetch({ rule, hashHi, hashLo }: KeyRef): boolean {
     const sources = this.#sourcesOf(hashHi)
     if (sources === undefined) return false
     this.#fetching.set(hashHi, sources[0])
+    this.#unanswered.set(hashHi, sources[0])
     const request = { type: 'key-request', key: { rule, hashHi, hashLo } } as const
     for (const peer of sources) this.#dependencies.outbox.send(peer, request)
     return true
@@ -48,8 +56,9 @@ export class AwaitedKeys {
     outbox.send(from, { type: 'key-sent', key })
   }
 
-  /** Whether the counts of this peer complete the fetch of the key. */
-  awaits(peer: NodeId, hashHi: number): boolean {
+  /** A peer has sent its counts of the key. Returns whether checks wait for them. */
+  onSent(peer: NodeId, hashHi: number): boolean {
+    if (this.#unanswered.get(hashHi) === peer) this.#unanswered.delete(hashHi)
     return this.#fetching.get(hashHi) === peer
   }
 
@@ -65,6 +74,7 @@ export class AwaitedKeys {
     const leaving = membership.leavingPeers()
     if (leaving.length < replicaSets.replicationFactor || !membership.mode.wasPartialSince(0)) {
       if (this.#fetched.size > 0) this.#fetched.clear()
+      if (this.#unanswered.size > 0) this.#unanswered.clear()
       return undefined
     }
     if (this.#fetched.has(hashHi)) return undefined

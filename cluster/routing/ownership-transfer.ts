@@ -11,6 +11,12 @@ import type { ReplicatedState } from '../replicated-state.ts'
 import type { InFlightCheck } from './in-flight-check.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from './resource-limits.ts'
 
+/** Counts that are overdue for this long will not come, as after a crash. */
+const OVERDUE_MS_MAX = 15_000
+
+/** The message that completes the counts of a peer. */
+type Awaited = 'ownership-transfer' | 'repair'
+
 export interface OwnershipTransferDependencies {
   readonly membership: Membership
   readonly regions: Regions
@@ -60,7 +66,7 @@ interface TransferOptions {
  *   many other joiners share the limit.
  *
  * It does not wait for a peer that disconnects, and never longer than `Regions.transferMsMax`.
- * Then it decides with the counts it has, as after a crash.
+ * Then it decides with the counts it has. Its answers are `degraded` until the others have arrived.
  */
 export class OwnershipTransfer {
   readonly #membership: Membership
@@ -69,7 +75,10 @@ export class OwnershipTransfer {
   readonly #allotments: AllotmentHandler | undefined
   readonly #outbox: Outbox
   /** Peers whose counts are still missing, and the message that will complete them. */
-  readonly #pendingPeers = new Map<NodeId, 'ownership-transfer' | 'repair'>()
+  readonly #pendingPeers = new Map<NodeId, Awaited>()
+  /** Peers whose counts are missing, although checks no longer wait for them. */
+  readonly #overduePeers = { 'ownership-transfer': new Set<NodeId>(), repair: new Set<NodeId>() }
+  #overdueUntilMs = 0
   /** Infinite for a joiner until its first check: `onHeld` sets it then. */
   #deadlineMs = Number.POSITIVE_INFINITY
   /** While true, this node decides neither the keys it owns nor keys without a known owner. */
@@ -93,8 +102,18 @@ export class OwnershipTransfer {
     return this.isPending && [...this.#pendingPeers.values()].includes('ownership-transfer')
   }
 
-  /** This node has just joined the ring. Waits for a transfer from each linked peer. */
-  awaitTransfers(nowMs: number): void {
+  /** Whether a peer may have counts of this node's keys that it has not sent yet. */
+  get lacksCounts(): boolean {
+    const overdue = this.#overduePeers
+    return this.isPending || overdue['ownership-transfer'].size + overdue.repair.size > 0
+  }
+
+  /**
+   * This node has just joined the ring. Waits for a transfer from each linked peer. `unsynced`: the peers
+   * without whose counts it has joined.
+   */
+  awaitTransfers(unsynced: readonly NodeId[], nowMs: number): void {
+    for (const peer of unsynced) this.#markOverdue(peer, 'repair', nowMs)
     for (const peer of this.#membership.linkedPeers()) {
       const state = this.#membership.record(peer)?.state
       if (state !== undefined && !isGone(state)) this.#pendingPeers.set(peer, 'ownership-transfer')
@@ -111,6 +130,7 @@ export class OwnershipTransfer {
 
   /** The counts are synced with this peer. */
   onRepaired(peer: NodeId): void {
+    this.#overduePeers.repair.delete(peer)
     if (this.#pendingPeers.get(peer) === 'repair') this.#pendingPeers.delete(peer)
   }
 
@@ -162,7 +182,9 @@ export class OwnershipTransfer {
     if (!handsOverAll(this.#membership))
       this.#state.importLevels(levels, isTransferred, nowMs, mayBecomeOurs)
     if (self.state === 'left') this.#passOn(from, levels, nowMs)
-    if (members.length > 0) this.#pendingPeers.delete(from)
+    if (members.length === 0) return
+    this.#pendingPeers.delete(from)
+    this.#overduePeers['ownership-transfer'].delete(from)
   }
 
   /**
@@ -197,6 +219,7 @@ export class OwnershipTransfer {
 
   onLinkDown(peer: NodeId): void {
     this.#pendingPeers.delete(peer)
+    for (const peers of Object.values(this.#overduePeers)) peers.delete(peer)
   }
 
   /** A check begins to wait. The time that it has waited for other nodes shortens the deadline. */
@@ -210,7 +233,9 @@ export class OwnershipTransfer {
 
   /** Ends the transfer if it is complete or overdue. */
   update(nowMs: number): void {
-    if (this.isPending && this.#isComplete(nowMs)) this.#finish()
+    if (this.isPending && this.#isComplete(nowMs)) this.#finish(nowMs)
+    if (!this.lacksCounts || nowMs < this.#overdueUntilMs) return
+    for (const peers of Object.values(this.#overduePeers)) peers.clear()
   }
 
   /** Whether held checks can go on. A joiner owns no key, so it forwards them as soon as it knows a ring. */
@@ -230,13 +255,19 @@ export class OwnershipTransfer {
   }
 
   /** Stops waiting. Reports how many peers' counts are missing. */
-  #finish(): void {
+  #finish(nowMs: number): void {
+    for (const [peer, awaited] of this.#pendingPeers) this.#markOverdue(peer, awaited, nowMs)
     const missing = this.#pendingPeers.size
     const { state } = this.#membership.self
     if (missing > 0 || state === 'joining') {
       this.#outbox.emit({ type: 'hand_over_missed', members: missing })
     }
     this.stopWaiting()
+  }
+
+  #markOverdue(peer: NodeId, awaited: Awaited, nowMs: number): void {
+    this.#overduePeers[awaited].add(peer)
+    this.#overdueUntilMs = nowMs + OVERDUE_MS_MAX
   }
 
   stopWaiting(): void {

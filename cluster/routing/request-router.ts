@@ -224,7 +224,7 @@ export class RequestRouter {
   /** A former replica of a key has sent its counts, or a peer answers the roll call. */
   onKeyFetched(from: NodeId, key: KeyRef, nowMs: number): void {
     if (this.#forwarder.rollCall.onKeySent(from, key)) return
-    if (this.#awaitedKeys.awaits(from, key.hashHi)) this.#endFetch(key.hashHi, nowMs)
+    if (this.#awaitedKeys.onSent(from, key.hashHi)) this.#endFetch(key.hashHi, nowMs)
   }
 
   #endFetch(hashHi: number, nowMs: number): void {

@@ -107,6 +107,7 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
     lease: undefined,
     usage: undefined,
     isDegraded: undefined,
+    isInexact: undefined,
   }
 }
 
@@ -233,6 +234,7 @@ export function encodeDecisionOptions(decisions: readonly ForwardedDecision[]): 
     encodeEndedPeriods(decisions),
     encodeIncompletePeriods(decisions),
     decisions.flatMap(({ isDegraded }, at) => (isDegraded ? at : [])),
+    decisions.flatMap(({ isInexact }, at) => (isInexact ? at : [])),
   ]
   return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
 }
@@ -294,6 +296,8 @@ export function decodeDecisionOptions(
   }
   const degraded = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
   for (const at of degraded ?? []) Object.assign(itemAt(decisions, at), { isDegraded: true })
+  const inexact = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
+  for (const at of inexact ?? []) Object.assign(itemAt(decisions, at), { isInexact: true })
   return decisions
 }
 

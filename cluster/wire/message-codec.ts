@@ -186,7 +186,7 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
       const { view, decisions, counts } = message
       const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
       const isPlain = decisions.every(
-        ({ lease, usage, isDegraded }) => !(lease ?? usage ?? isDegraded),
+        ({ lease, usage, isDegraded, isInexact }) => !(lease ?? usage ?? isDegraded ?? isInexact),
       )
       return isPlain ? head : [...head, ...encodeDecisionOptions(decisions)]
     }

@@ -50,16 +50,28 @@ export class AnswerBuilder {
     return this.#replica.membership.linkedPeers().length > 0 ? 'replica' : 'local'
   }
 
-  /** `share`: the share of the limit that the decision used. Undefined if another node decided. */
+  /**
+   * `share`: the share of the limit that the decision used. Undefined if another node decided.
+   * `isInexact`: see `ForwardedDecision`.
+   */
   build(
-    { action, state, cost, owner }: RemoteCheck,
+    { action, state, key, cost, owner }: RemoteCheck,
     decision: Decision,
     decidedBy: DecidedBy,
     nowMs: number,
     share?: LimitShare,
+    isInexact = share !== undefined && this.#replica.lacksCounts(key.hi),
   ): Answer {
     const policy = state.rule.limits[decision.limit] as LimitPolicy
-    const amongMembers = this.#consistency(state, decision, decidedBy, owner, nowMs, share)
+    const amongMembers = this.#consistency(
+      state,
+      decision,
+      decidedBy,
+      owner,
+      nowMs,
+      share,
+      isInexact,
+    )
     const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
     const consistency = this.#withOvershoot(ofFaults, state)
     const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
@@ -94,12 +106,14 @@ export class AnswerBuilder {
     owner: NodeId,
     nowMs: number,
     knownShare: LimitShare | undefined,
+    isInexact: boolean,
   ): AnswerConsistency {
     const isFallback = decidedBy === 'replica' || decidedBy === 'local'
     const share =
       knownShare ?? limitShare(this.#replica, state, isFallback ? owner : this.#self.id, nowMs)
     const policy = state.rule.limits[limit] as LimitPolicy
     // The counts of a fallback may be one gossip interval old.
+    const isDegraded = isFallback || isInexact
     const fallbackOvershoot = isFallback ? policy.burst : 0
     const hasAllotments = state.hasAllotments && this.#replica.regions.areKnown
     const ofAllotments = hasAllotments ? allotmentsOvershoot(tokenRate(policy)) : 0
@@ -108,8 +122,8 @@ export class AnswerBuilder {
     if (share.allMembersReachable) {
       return {
         decidedBy,
-        consistency: isFallback ? 'degraded' : 'exact',
-        overshootBound: isFallback ? fallbackOvershoot + ofAllotments : 0,
+        consistency: isDegraded ? 'degraded' : 'exact',
+        overshootBound: isDegraded ? policy.burst + ofAllotments : 0,
         weight: isFallback ? weight : 1,
       }
     }

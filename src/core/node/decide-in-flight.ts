@@ -50,8 +50,12 @@ export function decideInFlight(
   const share = limitShare(replica, state, owner, nowMs)
   const decision = decideKey(node, state, key, check, share, nowMs)
   const usage = usageAfter(replica, state, key, check, nowMs)
-  if (forwardedBy === undefined)
-    return Object.assign(toForwardedDecision(id, decision, undefined, usage), { owner, share })
+  const isInexact = !share.allMembersReachable || replica.lacksCounts(key.hi)
+  if (forwardedBy === undefined || isInexact) {
+    const forwarded = toForwardedDecision(id, decision, undefined, usage)
+    if (isInexact) Object.assign(forwarded, { isInexact })
+    return forwardedBy === undefined ? Object.assign(forwarded, { owner, share }) : forwarded
+  }
   const offersLease = check.requestedLeaseTokens !== undefined && mayLease(node, state, key, nowMs)
   const lease = offersLease ? issueLease(replica, state, check, decision, owner, nowMs) : undefined
   return toForwardedDecision(id, decision, lease, usage)

@@ -98,7 +98,14 @@ export class PendingChecks {
       ? 'replica'
       : this.#answerBuilder.decidedBy(decidedByNode, check.owner)
     const share = isOwnDecision(forwarded) ? forwarded.share : undefined
-    const answer = this.#answerBuilder.build(check, decision, decidedBy, nowMs, share)
+    const answer = this.#answerBuilder.build(
+      check,
+      decision,
+      decidedBy,
+      nowMs,
+      share,
+      forwarded.isInexact,
+    )
     this.#learnFromDecision(check, decision, answer.weight, nowMs)
     if (forwarded.lease !== undefined && decidedByNode === check.owner)
       this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)

@@ -11,8 +11,9 @@ import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { Node } from '../../../src/core/node/node.ts'
 import { NOW_MS } from '../../support/core/limiters.ts'
-import { memberRecord, nodeOptions } from '../../support/core/nodes.ts'
+import { memberRecord, n1, n2, n3, nodeOptions } from '../../support/core/nodes.ts'
 import { policyOf, ruleOf } from '../../support/core/policies.ts'
+import { settledCluster } from '../../support/core/virtual-cluster.ts'
 import { sampledRuns } from '../../support/quick-sample.ts'
 
 const IDS = ['n0', 'n1', 'n2', 'n3'] as NodeId[]
@@ -156,4 +157,14 @@ describe('nodes with different rings', () => {
     )
     fc.assert(property, { numRuns: sampledRuns(30) })
   })
+})
+
+it('an answer is not exact if only its owner misses a member', () => {
+  const cluster = settledCluster()
+  const key = cluster.keyOwnedBy(n1)
+  cluster.network.cut(n1, n3)
+  cluster.hangUp(n1, n3)
+  cluster.advance(100)
+  expect(cluster.check(n1, { key }).consistency).toBe('partitioned')
+  expect(cluster.check(n2, { key })).toMatchObject({ decidedBy: 'owner', consistency: 'degraded' })
 })

@@ -35,6 +35,18 @@ describe('an owner that continues after a stall of 5 s', () => {
     expect(admitted()).toBeLessThanOrEqual(BURST)
   })
 
+  test('says degraded while the admissions of a peer are overdue', () => {
+    const { cluster, submit } = clusterAfterStall(1_500)
+    const { catchUp } = cluster.resume(n1)
+    cluster.network.clog(n1, n2, 900)
+    const answer = submit(n1)
+    catchUp()
+    cluster.advance(600)
+    expect(answer()).toMatchObject({ decidedBy: 'owner', consistency: 'degraded' })
+    cluster.advance(2_000)
+    expect(submit(n1)()).toMatchObject({ decidedBy: 'owner', consistency: 'exact' })
+  })
+
   test('answers within the maximum time of an ownership transfer', () => {
     const { cluster, submit } = clusterAfterStall(5_000)
     const { catchUp } = cluster.resume(n1)

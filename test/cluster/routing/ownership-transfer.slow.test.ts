@@ -196,6 +196,7 @@ describe('a node that joins while another one fails', () => {
     const sinceMs = cluster.nowMs
     const answer = cluster.check(n1, { key })
     expect(answer).toMatchObject({ allowed: true, decidedBy: 'owner' })
+    expect(answer.consistency).not.toBe('exact')
     expect(cluster.nowMs - sinceMs).toBeGreaterThan(OWNERSHIP_TRANSFER_MS_MAX / 2)
     expect(cluster.nowMs - sinceMs).toBeLessThanOrEqual(OWNERSHIP_TRANSFER_MS_MAX + TICK_MS)
     expect(cluster.events(n1)).toContainEqual({ type: 'hand_over_missed', members: 1 })

@@ -182,9 +182,15 @@ const decision: fc.Arbitrary<ForwardedDecision> = fc
     delayMs: whole,
     lease: fc.option(lease, { nil: undefined }),
     isDegraded: fc.boolean(),
+    isInexact: fc.boolean(),
   })
-  .map(({ lease, isDegraded, ...others }) => {
-    return { ...others, ...(lease && { lease }), ...(isDegraded && { isDegraded }) }
+  .map(({ lease, isDegraded, isInexact, ...others }) => {
+    return {
+      ...others,
+      ...(lease && { lease }),
+      ...(isDegraded && { isDegraded }),
+      ...(isInexact && { isInexact }),
+    }
   })
 
 const fetchedKey = fc.record({ rule: text(RULE_NAME_BYTES_MAX), hashHi: word, hashLo: word })
