@@ -77,7 +77,8 @@ export function wordsPerRing(slicing: Slicing): number {
 
 /** A column of a table in flat memory. Its entry in row `r` starts at word `offset + r·stride`. */
 export interface Column {
-  readonly words: Uint32Array
+  /** Replaced when the table grows. */
+  words: Uint32Array
   readonly offset: number
   readonly stride: number
 }
@@ -87,7 +88,7 @@ export interface Column {
  */
 export class SlicedCounters {
   readonly slicing: Slicing
-  readonly #words: Uint32Array
+  #words: Uint32Array
   readonly #offset: number
   readonly #stride: number
 
@@ -99,6 +100,11 @@ export class SlicedCounters {
     this.#words = memory.words
     this.#offset = memory.offset
     this.#stride = memory.stride
+  }
+
+  /** The table has grown, and `words` has a copy of the rings. */
+  moveTo(words: Uint32Array): void {
+    this.#words = words
   }
 
   /** The ring's count for `slice`; 0 if the slice is not live in it. */

@@ -1,6 +1,6 @@
 import type { Refused } from '../decision.ts'
 import type { Limit } from '../limit.ts'
-import { reserve } from '../store/reserved-memory.ts'
+import { RowNumbers } from '../store/reserved-memory.ts'
 
 /**
  * Nodes need this time to notice a split. Each side already gets only a part of a key's checks then, so a key at
@@ -38,11 +38,10 @@ export function recoveryMsOf(
  * they get a share in a split.
  */
 export class RefusedKeys {
-  readonly #rowsMax: number
-  #recoveryMs: Float64Array | undefined
+  readonly #recoveryMs: RowNumbers
 
   constructor(rowsMax: number) {
-    this.#rowsMax = rowsMax
+    this.#recoveryMs = new RowNumbers(rowsMax)
   }
 
   has(key: number, nowMs: number): boolean {
@@ -50,12 +49,11 @@ export class RefusedKeys {
   }
 
   recoveryMs(key: number): number {
-    return this.#recoveryMs?.[key] ?? 0
+    return this.#recoveryMs.get(key)
   }
 
   set(key: number, recoveryMs: number): void {
-    this.#recoveryMs ??= reserve(Float64Array, this.#rowsMax)
-    this.#recoveryMs[key] = recoveryMs
+    this.#recoveryMs.set(key, recoveryMs)
   }
 
   remove(key: number): void {

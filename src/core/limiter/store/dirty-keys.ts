@@ -30,7 +30,7 @@ const NO_REPLICAS: readonly string[] = []
  */
 export class DirtyKeys {
   readonly #table: KeyTable
-  readonly #words: Uint32Array
+  #words: Uint32Array
   readonly #offset: number
   readonly #stride: number
   readonly #onFlushRequest: (() => void) | undefined
@@ -61,6 +61,11 @@ export class DirtyKeys {
     this.#offset = column.offset
     this.#stride = column.stride
     this.#onFlushRequest = onFlushRequest
+  }
+
+  /** The table has grown, and `words` has a copy of its rows. */
+  moveTo(words: Uint32Array): void {
+    this.#words = words
   }
 
   get flushRequested(): boolean {

@@ -16,7 +16,6 @@ import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW } from './key-table.ts'
 import { KeyTimes } from './key-times.ts'
 import { LostKeys } from './lost-keys.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
-import { reserve } from './reserved-memory.ts'
 import { datedLimit, rowLayout } from './row-layout.ts'
 
 export interface KeyMemoryOptions {
@@ -53,7 +52,7 @@ export class KeyMemory {
   /** The counts whose changes `dates` records. */
   readonly datedCounters: SlicedCounters | undefined
   /** The rows as doubles. The table uses the same memory as words. */
-  readonly doubles: Float64Array
+  doubles: Float64Array
   readonly rowDoubles: number
   readonly dirtyKeys: DirtyKeys
   readonly issuedLeases = new IssuedLeases()
@@ -72,6 +71,7 @@ export class KeyMemory {
   /** The limits of each key, if the keys have different ones. */
   readonly limitWords: Column | undefined
   readonly gossipIntervalMs: number
+  readonly #datesColumn: Column
   readonly #earlyFlushBurstShare: number
   #lastShare: KeyShare = { weight: 1 }
   sweepRow = 0
@@ -102,9 +102,9 @@ export class KeyMemory {
       limits.some(({ calendar }) => calendar !== undefined),
     )
     this.rowDoubles = rowDoubles
-    this.doubles = reserve(Float64Array, keysMax * rowDoubles)
-    const words = new Uint32Array(this.doubles.buffer, 0, keysMax * stride)
-    this.table = new KeyTable(keysMax, words, stride)
+    this.table = new KeyTable(keysMax, stride, (grown) => this.#moveTo(grown))
+    const { words } = this.table
+    this.doubles = doublesOf(words)
     const unsentTokens = { words, offset: unsentTokensOffset, stride }
     this.dirtyKeys = new DirtyKeys(this.table, unsentTokens, onFlushRequest)
     this.counters = limits.map((limit, index) => {
@@ -112,10 +112,8 @@ export class KeyMemory {
     })
     const dated = datedLimit(limits)
     const dating = dated?.calendar?.dating
-    this.dates =
-      dated &&
-      dating &&
-      new DatesColumn(dating, dated.sliceMs, { words, offset: layout.datesOffset, stride })
+    this.#datesColumn = { words, offset: layout.datesOffset, stride }
+    this.dates = dated && dating && new DatesColumn(dating, dated.sliceMs, this.#datesColumn)
     this.datedCounters = dated && this.counters[limits.indexOf(dated)]
     this.overfilledKeys = new KeyTimes(keysMax)
     this.permitRefusals = new KeyTimes(keysMax)
@@ -125,6 +123,14 @@ export class KeyMemory {
       limitsOffset === undefined ? undefined : { words, offset: limitsOffset, stride }
     this.gossipIntervalMs = gossipIntervalMs
     this.#earlyFlushBurstShare = earlyFlushBurstShare
+  }
+
+  #moveTo(words: Uint32Array): void {
+    this.doubles = doublesOf(words)
+    this.dirtyKeys.moveTo(words)
+    for (const counters of this.counters) counters.moveTo(words)
+    this.#datesColumn.words = words
+    if (this.limitWords !== undefined) this.limitWords.words = words
   }
 
   /** A key with these limits requests an early flush when it has more unsent tokens. */
@@ -167,6 +173,10 @@ export class KeyMemory {
     const isDebt = (row: number) => this.table.hasFlag(row, DEBT)
     return { taken: debits.filter(isDebt), returned: credits.filter(isDebt) }
   }
+}
+
+function doublesOf(words: Uint32Array): Float64Array {
+  return new Float64Array(words.buffer, 0, words.length / 2)
 }
 
 /** Rows that an eviction examines before it chooses the least used key among them. */

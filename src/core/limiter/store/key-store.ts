@@ -38,7 +38,6 @@ export class KeyStore implements Buckets {
   /** All tables of the rule, if there are several. A key may have counts in each of them. */
   ruleTables: readonly KeyStore[] = NO_TABLES
   readonly #memory: KeyMemory
-  readonly #doubles: Float64Array
   readonly #rowDoubles: number
   /** Present if the keys have different limits. */
   readonly #limitColumn: LimitColumn<KeyStore> | undefined
@@ -61,7 +60,6 @@ export class KeyStore implements Buckets {
     this.dates = memory.dates
     this.dirtyKeys = memory.dirtyKeys
     this.issuedLeases = memory.issuedLeases
-    this.#doubles = memory.doubles
     this.#rowDoubles = memory.rowDoubles
     this.#limits = limits
     this.#roles = rolesOf(limits)
@@ -251,17 +249,17 @@ export class KeyStore implements Buckets {
   }
 
   bucketLevel(key: number, index: number): number {
-    return this.#doubles[this.#bucketOffset(key, index)] as number
+    return this.#memory.doubles[this.#bucketOffset(key, index)] as number
   }
 
   bucketTimeMs(key: number, index: number): number {
-    return this.#doubles[this.#bucketOffset(key, index) + 1] as number
+    return this.#memory.doubles[this.#bucketOffset(key, index) + 1] as number
   }
 
   setBucket(key: number, index: number, level: number, atMs: number): void {
     const at = this.#bucketOffset(key, index)
-    this.#doubles[at] = level
-    this.#doubles[at + 1] = atMs
+    this.#memory.doubles[at] = level
+    this.#memory.doubles[at + 1] = atMs
   }
 
   /** Removes what only the decider of a key keeps beside its bucket. */
@@ -414,7 +412,7 @@ export class KeyStore implements Buckets {
     this.forgetDecisions(key)
     while (this.table.next(key) !== NO_ROW) removeNextRow(this, key, nowMs)
     clearRow(this, key, nowMs)
-    this.#doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))
+    this.#memory.doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))
     this.#limitColumn?.set(key, UNKNOWN_LIMITS)
     this.table.removeKey(key)
   }

@@ -1,15 +1,14 @@
-import { ballast, reserve } from './reserved-memory.ts'
+import { ballast, grownLength, reserve } from './reserved-memory.ts'
 
 /**
- * The memory of one rule: rows in flat typed arrays behind an open-addressing index. It is
- * allocated once with its maximum size, so that no key needs an allocation and no growth stalls a
- * decision; see `reserve`.
+ * The memory of one rule: rows in flat typed arrays behind an open-addressing index. It grows in a
+ * few large steps, so that no key needs an allocation; see `grownLength`. Rows keep their numbers.
  *
  * A key is a linked list of rows. The first row represents the key and the first known actor. Each
  * further actor with admissions for this key has its own row behind it.
  *
  *     row     hash high, hash low, next row + 1, flags and actor  4 words, and the data behind them
- *     index   row + 1 of a key, by linear probing                 2 to 4 words per key
+ *     index   row + 1 of a key, by linear probing                 at least 2 words per key
  *
  * Rows may be longer than the table needs. The other data of a row (its buckets and rings) follows
  * directly, because a decision that touches one cache line of a row soon touches the next.
@@ -49,16 +48,12 @@ export const ALLOTTED = 0x100_0000
 
 /** A table reports its memory to V8 only when it uses more rows than this: see `knownMemory`. */
 const KNOWN_ROWS_MIN = 256
-/**
- * Keys in the first index of a table. In the index for a million, each of a few thousand keys would have a
- * page of memory for itself, and finding it would miss the caches of the processor.
- */
-const SMALL_INDEX_KEYS = 16_384
 
 export class KeyTable {
   readonly rowsMax: number
-  readonly #words: Uint32Array
+  #words: Uint32Array
   readonly #stride: number
+  readonly #onGrowth: ((words: Uint32Array) => void) | undefined
   #index: Uint32Array
   #indexMask: number
   #keyCount = 0
@@ -75,17 +70,20 @@ export class KeyTable {
   knownMemory = new ArrayBuffer(0)
   #knownRows = 0
 
-  /** Uses rows of `stride` words each in `words`; by default in separate memory. */
-  constructor(
-    rowsMax: number,
-    words: Uint32Array = new Uint32Array(rowsMax * ROW_HEADER_WORDS),
-    stride = ROW_HEADER_WORDS,
-  ) {
+  /** A row has `stride` words. `onGrowth` gets the new `words`, which replace the former ones. */
+  constructor(rowsMax: number, stride = ROW_HEADER_WORDS, onGrowth?: (words: Uint32Array) => void) {
+    const rows = grownLength(1, rowsMax)
     this.rowsMax = rowsMax
-    this.#words = words
     this.#stride = stride
-    this.#index = createIndex(Math.min(rowsMax, SMALL_INDEX_KEYS))
+    this.#onGrowth = onGrowth
+    this.#words = reserve(Uint32Array, rows * stride)
+    this.#index = createIndex(rows, rowsMax)
     this.#indexMask = this.#index.length - 1
+  }
+
+  /** The memory of all rows. Valid until the next row is added. */
+  get words(): Uint32Array {
+    return this.#words
   }
 
   get keyCount(): number {
@@ -117,7 +115,6 @@ export class KeyTable {
     const row = this.#allocateRow(hi, lo, actor)
     if (row === NO_ROW) return NO_ROW
     this.setFlag(row, HEAD)
-    if (this.#keyCount * 2 >= this.#index.length) this.#growIndex()
     this.#addToIndex(row)
     this.#keyCount += 1
     return row
@@ -127,14 +124,6 @@ export class KeyTable {
     let slot = this.lo(key) & this.#indexMask
     while (this.#index[slot] !== 0) slot = (slot + 1) & this.#indexMask
     this.#index[slot] = key + 1
-  }
-
-  /** Grows once, to its final size: moving more keys later would stall the node. */
-  #growIndex(): void {
-    const small = this.#index
-    this.#index = createIndex(this.rowsMax)
-    this.#indexMask = this.#index.length - 1
-    for (const entry of small) if (entry !== 0) this.#addToIndex(entry - 1)
   }
 
   /** The row of `actor` in the list of a key. */
@@ -218,6 +207,7 @@ export class KeyTable {
   }
 
   #useNextRow(): number {
+    if (this.#highWaterRow * this.#stride === this.#words.length) this.#grow()
     const row = this.#highWaterRow++
     if (row >= Math.max(KNOWN_ROWS_MIN, this.#knownRows)) {
       this.#knownRows = Math.min(this.rowsMax, row * 2)
@@ -226,6 +216,18 @@ export class KeyTable {
       this.knownMemory = ballast(bytes)
     }
     return row
+  }
+
+  #grow(): void {
+    const rows = grownLength(this.#highWaterRow + 1, this.rowsMax)
+    const words = reserve(Uint32Array, rows * this.#stride)
+    words.set(this.#words)
+    this.#words = words
+    this.#index = createIndex(rows, this.rowsMax)
+    this.#indexMask = this.#index.length - 1
+    for (let row = 0; row < this.#highWaterRow; row++)
+      if (this.hasFlag(row, HEAD)) this.#addToIndex(row)
+    this.#onGrowth?.(words)
   }
 
   #freeRow(row: number): void {
@@ -255,8 +257,9 @@ export class KeyTable {
   }
 }
 
-function createIndex(keysMax: number): Uint32Array {
-  return reserve(Uint32Array, nextPowerOfTwo(keysMax * 2))
+/** Each probe of another key's slot reads its row, so the index is sparse until the table is large. */
+function createIndex(rows: number, rowsMax: number): Uint32Array {
+  return reserve(Uint32Array, nextPowerOfTwo(Math.min(rows * 4, rowsMax * 2)))
 }
 
 function nextPowerOfTwo(least: number): number {

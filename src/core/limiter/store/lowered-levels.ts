@@ -1,5 +1,5 @@
 import type { Limit } from '../algorithms/limit-algorithm.ts'
-import { reserve } from './reserved-memory.ts'
+import { RowNumbers } from './reserved-memory.ts'
 
 /** A lowered level is in hundredths of the limit's units, so that each percent is exact. */
 export const LOWERED_SCALE = 100
@@ -14,35 +14,35 @@ const LEVELS = 2
  */
 export class LoweredLevels {
   /** For each row: the percent (0 without levels), the time of the levels, one level per limit. */
-  readonly #doubles: Float64Array
+  readonly #doubles: RowNumbers
   readonly #stride: number
 
   constructor(rowsMax: number, limits: number) {
     this.#stride = LEVELS + limits
-    this.#doubles = reserve(Float64Array, rowsMax * this.#stride)
+    this.#doubles = new RowNumbers(rowsMax * this.#stride)
   }
 
   /** The percent at which the levels of a key drain. 0 if the key has none. */
   percent(key: number): number {
-    return this.#doubles[key * this.#stride + PERCENT] as number
+    return this.#doubles.get(key * this.#stride + PERCENT)
   }
 
   timeMs(key: number): number {
-    return this.#doubles[key * this.#stride + TIME] as number
+    return this.#doubles.get(key * this.#stride + TIME)
   }
 
   level(key: number, index: number, { drainPerMs }: Limit, nowMs: number): number {
     const drained = Math.max(0, nowMs - this.timeMs(key)) * drainPerMs * this.percent(key)
-    return Math.max(0, (this.#doubles[key * this.#stride + LEVELS + index] as number) - drained)
+    return Math.max(0, this.#doubles.get(key * this.#stride + LEVELS + index) - drained)
   }
 
   /** Replaces all levels of a key. */
   set(key: number, percent: number, levels: readonly number[], atMs: number): void {
     const at = key * this.#stride
-    this.#doubles[at + PERCENT] = percent
-    this.#doubles[at + TIME] = atMs
+    this.#doubles.set(at + PERCENT, percent)
+    this.#doubles.set(at + TIME, atMs)
     for (let index = 0; index < levels.length; index++) {
-      this.#doubles[at + LEVELS + index] = levels[index] as number
+      this.#doubles.set(at + LEVELS + index, levels[index] as number)
     }
   }
 
@@ -56,10 +56,10 @@ export class LoweredLevels {
   ): void {
     const at = key * this.#stride
     for (let other = 0; other < limits.length; other++) {
-      this.#doubles[at + LEVELS + other] =
-        other === index ? level : this.level(key, other, limits[other] as Limit, nowMs)
+      const next = other === index ? level : this.level(key, other, limits[other] as Limit, nowMs)
+      this.#doubles.set(at + LEVELS + other, next)
     }
-    this.#doubles[at + TIME] = Math.max(nowMs, this.timeMs(key))
+    this.#doubles.set(at + TIME, Math.max(nowMs, this.timeMs(key)))
   }
 
   /** Adds tokens that were taken without a check of this node, or given back if they are negative. */
@@ -100,6 +100,6 @@ export class LoweredLevels {
   }
 
   remove(key: number): void {
-    if (this.percent(key) > 0) this.#doubles[key * this.#stride + PERCENT] = 0
+    if (this.percent(key) > 0) this.#doubles.set(key * this.#stride + PERCENT, 0)
   }
 }

@@ -11,6 +11,9 @@
 
 /** Smaller buffers are not worth a mapping, of which a process has a limited number. */
 const MAPPED_BYTES_MIN = 128 * 1024
+/** Higher: tables reserve more addresses than they use. Lower: they copy more, and checks wait for that. */
+const GROWTH_FACTOR = 4
+const LENGTH_MIN = 64
 
 interface ArrayType<Numbers> {
   readonly BYTES_PER_ELEMENT: number
@@ -27,6 +30,47 @@ export function reserve<Numbers>(type: ArrayType<Numbers>, length: number): Numb
   const bytes = length * type.BYTES_PER_ELEMENT
   return new type(new SharedArrayBuffer(bytes, mapping(bytes)), 0, length)
 }
+
+/**
+ * The size to which an array grows that needs `length` elements: `lengthMax`, or a quarter of it, a
+ * sixteenth and so on. So the addresses that a table reserves follow its keys, and a growth copies at most
+ * a quarter of a full table.
+ */
+export function grownLength(length: number, lengthMax: number): number {
+  let grown = lengthMax
+  while (grown / GROWTH_FACTOR >= Math.max(LENGTH_MIN, length))
+    grown = Math.ceil(grown / GROWTH_FACTOR)
+  return grown
+}
+
+/** Some numbers for each row of a table. All are 0 at first, and only those up to the last written one exist. */
+export class RowNumbers {
+  readonly #lengthMax: number
+  #numbers: Float64Array = NO_NUMBERS
+
+  constructor(lengthMax: number) {
+    this.#lengthMax = lengthMax
+  }
+
+  get(at: number): number {
+    return at >= 0 && at < this.#numbers.length ? (this.#numbers[at] as number) : 0
+  }
+
+  set(at: number, value: number): void {
+    if (at >= this.#numbers.length) {
+      const grown = reserve(Float64Array, grownLength(at + 1, this.#lengthMax))
+      grown.set(this.#numbers)
+      this.#numbers = grown
+    }
+    this.#numbers[at] = value
+  }
+
+  clear(): void {
+    this.#numbers = NO_NUMBERS
+  }
+}
+
+const NO_NUMBERS = new Float64Array(0)
 
 /** A buffer that is never used, and that V8 counts. */
 export function ballast(bytes: number): ArrayBuffer {
