@@ -16,7 +16,8 @@ const SAMPLE_ROWS = 1_000
 export function usedRatios({ rules }: Limiter, nowMs: number): ReadonlyMap<string, number> {
   const ratios = new Map<string, number>()
   for (const { rule, store } of rules) {
-    if (!rule.isInternal) ratios.set(rule.name, highestRatio(store, nowMs))
+    // An idle counter only keeps its counts, possibly of a rule that is gone.
+    if (!rule.isInternal && !rule.isIdle) ratios.set(rule.name, highestRatio(store, nowMs))
   }
   return ratios
 }

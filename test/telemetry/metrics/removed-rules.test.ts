@@ -52,3 +52,22 @@ test('the counts of forwarded checks end with their rule', async () => {
   await cluster.pause(61_000)
   expect([...forwards.byRule]).toEqual([['kept', new Map([['cap', 2]])]])
 })
+
+test('no series has a former name of a rule that was renamed while in use', async () => {
+  const rulesOf = (name: string) => ({
+    tiers: { free: { limits: [{ rate: '100/month' }] } },
+    rules: [
+      { name, limits: [{ rate: '100/h' }], overshoot: '1/node', block: '1h' },
+      { name: `${name}-tiers`, tier: '{descriptor.plan}', tier_default: 'free' },
+    ],
+  })
+  const cluster = await MemoryCluster.start(1, rulesOf('name-0'))
+  for (let count = 1; count <= 97; count++) {
+    for (const { name } of cluster.node().driver.book.definitions)
+      await cluster.check({ rule: name, key: 'alice' })
+    await cluster.reload(rulesOf(`name-${count}`))
+  }
+  const text = await cluster.node().metrics.exposition()
+  expect(text).toContain('rate_limiter_used_ratio{rule="name-97"}')
+  expect([...new Set(text.match(/name-\d+/g))]).toEqual(['name-97'])
+})
