@@ -71,7 +71,7 @@ export interface MergeResult {
   readonly future: number
   /** Entries of unknown rules or other slicings, or for which there was no memory. Ignored. */
   readonly foreign: number
-  /** The `foreign` entries for which there was no memory. Absent if there were none. */
+  /** The `foreign` entries for which there was no memory, or that have evicted a key with usage. Absent if there were none. */
   readonly dropped?: number
   /**
    * Entries that no correct node writes: counts of another node's actor, or more than the limit can

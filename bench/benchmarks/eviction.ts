@@ -1,4 +1,4 @@
-import { EVICTION_SCAN_ROWS } from '../../src/core/limiter/store/key-memory.ts'
+import { EVICTION_SCAN_ROWS } from '../../src/core/limiter/store/eviction.ts'
 import type { Asks, DecideJob, DecideResult } from '../processes/decide.ts'
 import { interleave, median, ratios } from '../results/interleave.ts'
 import { type Benchmark, createFigure, numberText, type Row } from '../results/row.ts'

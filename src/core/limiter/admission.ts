@@ -52,7 +52,7 @@ export function decide(
   if (cost === 0) return unusedKeyDecision(store.limits, partitionLimit)
   const newRow = store.ensureKey(key.hi, key.lo, SELF, nowMs)
   return newRow === NO_ROW
-    ? overloadedDecision()
+    ? overloadedDecision(store, nowMs)
     : decideRow(store, newRow, cost, partitionLimit, nowMs)
 }
 
@@ -124,9 +124,6 @@ function chargedUnits(limit: Limit, cost: number, partitionLimit: PartitionLimit
 function requiredUnits(limit: Limit, cost: number, partitionLimit: PartitionLimit): number {
   return Math.min(limit.capacityUnits, chargedUnits(limit, cost, partitionLimit))
 }
-
-/** Retry delay when the key table is full: some key may have drained by then. */
-export const OVERLOADED_RETRY_MS = 1_000
 
 /** Whether each limit has room for a check. */
 export function hasRoom(
@@ -278,13 +275,15 @@ export function unusedKeyDecision(
   return { type: 'allowed', limit: tightest, remaining, resetMs: 0, delayMs: 0 }
 }
 
-export function overloadedDecision(): Decision {
+/** The answer after `ensureKey` has found no room. */
+export function overloadedDecision(store: KeyStore, nowMs: number): Decision {
+  const waitMs = store.eviction.timeToRoomMs(store, nowMs)
   return {
     type: 'refused',
     limit: 0,
     remaining: 0,
-    resetMs: OVERLOADED_RETRY_MS,
-    retryAfterMs: OVERLOADED_RETRY_MS,
+    resetMs: waitMs,
+    retryAfterMs: waitMs,
     reason: 'overloaded',
   }
 }

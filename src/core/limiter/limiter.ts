@@ -369,7 +369,9 @@ export class Limiter {
   /** See `ReplicatedState.digest`. */
   digest(untilMs: number, nowMs: number, blocks?: readonly DigestBlock[]): DigestBlock[] {
     const states = blocks === undefined ? this.#ruleStates : missingTables(this.#ruleStates, blocks)
-    return states.flatMap(({ store }) => runningDigests(store, untilMs, nowMs))
+    return states
+      .filter(({ store }) => untilMs > nowMs || store.eviction.takeComparison(nowMs))
+      .flatMap(({ store }) => runningDigests(store, untilMs, nowMs))
   }
 
   /** See `ReplicatedState.scanDigests`. */

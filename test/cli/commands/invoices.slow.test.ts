@@ -221,7 +221,7 @@ test.each([
   for (const key of keys) await use('2027-03-20', key, since, 7)
   expect(noted(await read('2027-04-11'))).toEqual([])
 
-  for (let at = 0; at < 30; at++) await use('2027-04-12', `once${at}`, since, 1)
+  for (let at = 0; at < 30; at++) await use('2027-04-12', `new${at}`, since, 2)
   const lost = noted(await read('2027-04-13'))
   expect(lost).toEqual(Array(20).fill(expect.stringContaining(',0,a table was full')))
   await expect.poll(evicted, { timeout: 10_000 }).toBe(20)

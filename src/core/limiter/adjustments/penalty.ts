@@ -16,7 +16,7 @@ export function penalise(
   isSlot = false,
 ): Decision {
   const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
-  if (row === NO_ROW) return overloadedDecision()
+  if (row === NO_ROW) return overloadedDecision(store, nowMs)
   decideFromNowOn(store, row, nowMs)
   takePenalty(store, row, cost, isSlot, nowMs)
   return currentDecision(store, row, nowMs)

@@ -18,11 +18,14 @@ export function copyCounts(
   targetKey: KeyHash,
   nowMs: number,
 ): void {
-  let row = source.table.find(sourceKey.hi, sourceKey.lo)
+  const head = source.table.find(sourceKey.hi, sourceKey.lo)
   const order = orderBetween(target, source.roles, target.roles)
-  for (; row !== NO_ROW; row = source.table.next(row)) {
+  for (let row = head; row !== NO_ROW; row = source.table.next(row)) {
     const actor = source.table.actor(row)
     if (actor === ELSEWHERE) continue
+    const known = target.table.find(targetKey.hi, targetKey.lo)
+    if (target.table.isFull && target.table.findActorRow(known, actor) === NO_ROW)
+      target.evictKey(known, nowMs, source.eviction.worthOf(source, head, nowMs))
     const key = target.ensureKeyIfRoom(targetKey.hi, targetKey.lo, actor)
     const targetRow = key === NO_ROW ? NO_ROW : target.ensureActorRowIfRoom(key, actor)
     if (targetRow === NO_ROW) break

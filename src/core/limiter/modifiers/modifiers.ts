@@ -60,7 +60,7 @@ export function decideWithModifiers(
   const forWritten = (decision: Decision) => lowered?.forWrittenLimit(decision) ?? decision
   if (row === NO_ROW) {
     return cost > 0
-      ? overloadedDecision()
+      ? overloadedDecision(store, nowMs)
       : forWritten(unusedKeyDecision(meters.limits, partitionLimit))
   }
   const leavesPartition =

@@ -1,18 +1,14 @@
 import type { DebtRings } from '../../../../crdt/fold.ts'
 import { SliceDigest } from '../../../../crdt/slice-digest.ts'
-import {
-  type Column,
-  oldestLive,
-  SlicedCounters,
-  sliceAt,
-} from '../../../../crdt/sliced-counter.ts'
+import { type Column, SlicedCounters } from '../../../../crdt/sliced-counter.ts'
 import { DatesColumn } from '../../../../crdt/use-dates.ts'
 import type { KeyRows, Limit } from '../algorithms/limit-algorithm.ts'
 import type { RefusedKeys } from '../fair/refused-keys.ts'
 import type { ActorTable } from './actor-table.ts'
 import { DirtyKeys } from './dirty-keys.ts'
+import { Eviction } from './eviction.ts'
 import { IssuedLeases } from './issued-leases.ts'
-import { CREDIT, DEBT, HEAD, KeyTable, NO_ROW } from './key-table.ts'
+import { CREDIT, DEBT, KeyTable, NO_ROW } from './key-table.ts'
 import { KeyTimes } from './key-times.ts'
 import { LostKeys } from './lost-keys.ts'
 import type { LoweredLevels } from './lowered-levels.ts'
@@ -100,6 +96,7 @@ export class KeyMemory {
     this.eviction = new Eviction(
       lostKeys,
       limits.some(({ calendar }) => calendar !== undefined),
+      keysMax,
     )
     this.rowDoubles = rowDoubles
     this.table = new KeyTable(keysMax, stride, (grown) => this.#moveTo(grown))
@@ -177,104 +174,4 @@ export class KeyMemory {
 
 function doublesOf(words: Uint32Array): Float64Array {
   return new Float64Array(words.buffer, 0, words.length / 2)
-}
-
-/** Rows that an eviction examines before it chooses the least used key among them. */
-export const EVICTION_SCAN_ROWS = 64
-
-/** The keys and their possible usage. */
-interface EvictionStore {
-  readonly table: KeyTable
-  readonly limits: readonly Limit[]
-  readonly counters: readonly SlicedCounters[]
-  ofKey(key: number): EvictionStore
-  conservativeLevel(key: number, limit: number, nowMs: number): number
-}
-
-/**
- * Clock eviction without reference bits: the hand examines some rows and evicts the key that has
- * used the smallest share of its limits. A key that is being refused is never evicted, because it
- * would get its burst a second time. Among unused keys, those with the usage of an ended period go last.
- */
-export class Eviction {
-  readonly lostKeys: LostKeys
-  readonly #hasQuota: boolean
-  #clockHand = 0
-  #evictedCount = 0
-
-  constructor(lostKeys: LostKeys, hasQuota: boolean) {
-    this.lostKeys = lostKeys
-    this.#hasQuota = hasQuota
-  }
-
-  /** Records that the table has no room for counts of this key. */
-  recordLoss(hi: number, lo: number, nowMs: number): void {
-    if (this.#hasQuota) this.lostKeys.add(hi, lo, nowMs)
-  }
-
-  /** Number of keys evicted so far that had tokens in use, or the usage of an ended period. */
-  get evictedCount(): number {
-    return this.#evictedCount
-  }
-
-  /** The key to evict, except `excluded`; NO_ROW if there is none. */
-  selectVictim(store: EvictionStore, excluded: number, nowMs: number): number {
-    let victim = NO_ROW
-    let least = Number.POSITIVE_INFINITY
-    const rows = store.table.highWaterRow
-    const oldest = this.#hasQuota ? oldestReportedSlices(store, nowMs) : NO_SLICES
-    for (let step = 0; step < Math.min(EVICTION_SCAN_ROWS, rows); step++) {
-      this.#clockHand = this.#clockHand + 1 < rows ? this.#clockHand + 1 : 0
-      if (this.#clockHand === excluded || !store.table.hasFlag(this.#clockHand, HEAD)) continue
-      // Only a key that holds nothing is a better choice now. That is cheaper to rule out than a level.
-      if (least === 0 && hasCountsFrom(store, this.#clockHand, oldest)) continue
-      const used = usedShare(store.ofKey(this.#clockHand), this.#clockHand, nowMs)
-      if (used === 0 && !hasCountsFrom(store, this.#clockHand, oldest)) return this.#clockHand
-      if (used >= least) continue
-      least = used
-      victim = this.#clockHand
-    }
-    if (victim === NO_ROW) return victim
-    this.#evictedCount += 1
-    this.recordLoss(store.table.hi(victim), store.table.lo(victim), nowMs)
-    return victim
-  }
-}
-
-const NO_SLICES: readonly undefined[] = []
-
-/** For each quota, the oldest slice that can count its ended period. With billing days, any slice can. */
-function oldestReportedSlices({ limits }: EvictionStore, nowMs: number): (number | undefined)[] {
-  return limits.map((limit) => {
-    if (limit.calendar === undefined) return undefined
-    const current = sliceAt(limit, nowMs)
-    return limit.calendar.billing === undefined ? current - 1 : oldestLive(limit, current)
-  })
-}
-
-function hasCountsFrom(
-  { table, counters }: EvictionStore,
-  key: number,
-  oldest: readonly (number | undefined)[],
-): boolean {
-  for (let limit = 0; limit < oldest.length; limit++) {
-    const slice = oldest[limit]
-    if (slice === undefined) continue
-    for (let row = key; row !== NO_ROW; row = table.next(row)) {
-      if ((counters[limit] as SlicedCounters).isLive(row, slice)) return true
-    }
-  }
-  return false
-}
-
-/** Used share of the burst, the maximum of all limits; infinite if no token is left. */
-function usedShare(store: EvictionStore, key: number, nowMs: number): number {
-  let share = 0
-  for (let limit = 0; limit < store.limits.length; limit++) {
-    const { capacityUnits, tokenUnits } = store.limits[limit] as Limit
-    const level = store.conservativeLevel(key, limit, nowMs)
-    if (level + tokenUnits > capacityUnits) return Number.POSITIVE_INFINITY
-    share = Math.max(share, level / capacityUnits)
-  }
-  return share
 }

@@ -10,8 +10,9 @@ import { inOrder, type Order, type Roles, rolesOf } from '../tables/limit-roles.
 import { addActorRow, clearRow, initialiseRow, removeNextRow, updateDigest } from './actor-rows.ts'
 import { type ActorTable, ELSEWHERE, SELF } from './actor-table.ts'
 import type { DirtyKeys } from './dirty-keys.ts'
+import type { Eviction } from './eviction.ts'
 import type { IssuedLeases } from './issued-leases.ts'
-import type { Eviction, KeyMemory, KeyShare } from './key-memory.ts'
+import type { KeyMemory, KeyShare } from './key-memory.ts'
 import { ACTING, type KeyTable, NO_ROW, PARTITION_MULTIPLIED } from './key-table.ts'
 import type { KeyTimes } from './key-times.ts'
 import { LimitColumn, UNKNOWN_LIMITS, wordsOfLimits } from './limit-column.ts'
@@ -151,21 +152,18 @@ export class KeyStore implements Buckets {
    */
   ensureKey(hi: number, lo: number, actor: number, nowMs: number): number {
     const row = this.ensureKeyIfRoom(hi, lo, actor)
-    if (row !== NO_ROW || !this.#evictKey(NO_ROW, nowMs)) return row
+    if (row !== NO_ROW || !this.evictKey(NO_ROW, nowMs)) return row
     return this.ensureKeyIfRoom(hi, lo, actor)
   }
 
   /** Returns the row with the counts of `actor` for this key, and creates it if needed. */
   ensureActorRow(key: number, actor: number, nowMs: number): number {
     const row = this.ensureActorRowIfRoom(key, actor)
-    if (row !== NO_ROW || !this.#evictKey(key, nowMs)) return row
+    if (row !== NO_ROW || !this.evictKey(key, nowMs)) return row
     return this.ensureActorRowIfRoom(key, actor)
   }
 
-  /**
-   * Like `ensureKey`, for counts from other nodes: it evicts nothing. Otherwise two full tables
-   * would forever send each other the keys that each has just evicted.
-   */
+  /** Like `ensureKey`, but it evicts nothing. */
   ensureKeyIfRoom(hi: number, lo: number, actor: number): number {
     const existing = this.table.find(hi, lo)
     if (existing !== NO_ROW) return existing
@@ -412,13 +410,21 @@ export class KeyStore implements Buckets {
     this.forgetDecisions(key)
     while (this.table.next(key) !== NO_ROW) removeNextRow(this, key, nowMs)
     clearRow(this, key, nowMs)
-    this.#memory.doubles.fill(0, this.#bucketOffset(key, 0), this.#bucketOffset(key, this.limits.length))
+    this.#memory.doubles.fill(
+      0,
+      this.#bucketOffset(key, 0),
+      this.#bucketOffset(key, this.limits.length),
+    )
     this.#limitColumn?.set(key, UNKNOWN_LIMITS)
     this.table.removeKey(key)
   }
 
-  #evictKey(excluded: number, nowMs: number): boolean {
-    const victim = this.#memory.eviction.selectVictim(this, excluded, nowMs)
+  /**
+   * Evicts a key other than `excluded`. Returns whether there is one. For counts that exist already, `below`
+   * is their worth. Otherwise two full tables would forever send each other the keys that each has just evicted.
+   */
+  evictKey(excluded: number, nowMs: number, below?: number): boolean {
+    const victim = this.#memory.eviction.selectVictim(this, excluded, nowMs, below)
     if (victim === NO_ROW) return false
     this.removeKey(victim, nowMs)
     return true

@@ -95,6 +95,10 @@ export class KeyTable {
     return this.#rowCount
   }
 
+  get isFull(): boolean {
+    return this.#rowCount === this.rowsMax
+  }
+
   /** Rows below this number may be in use. A sweep has to visit them. */
   get highWaterRow(): number {
     return this.#highWaterRow

@@ -12,6 +12,7 @@ import type { KeyHash } from '../key-hash.ts'
 import { hasLowerBound, levelsToSend, takeLevels, takeLowerBounds } from '../level/transfer.ts'
 import { policiesOf } from '../limit.ts'
 import { SELF } from '../store/actor-table.ts'
+import { levelWorth } from '../store/eviction.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, HEAD, NO_ROW } from '../store/key-table.ts'
 import { limitsName } from '../tables/limits-name.ts'
@@ -165,6 +166,10 @@ function applyLowerBounds(state: RuleState, key: KeyLevels, nowMs: number): void
   if (!state.isDeciding(key) && state.tables?.storeOf(key) !== undefined) return
   const store = state.claim(key, nowMs)
   if (store.limits.length !== key.levels.length) return
+  if (store.table.isFull && store.table.find(key.hi, key.lo) === NO_ROW) {
+    const worths = store.limits.map((limit, at) => levelWorth(limit, key.levels[at]?.level ?? 0))
+    store.evictKey(NO_ROW, nowMs, Math.max(...worths))
+  }
   const row = store.ensureKeyIfRoom(key.hi, key.lo, SELF)
   if (row !== NO_ROW && !hasGotTokensBack(state, key))
     takeLowerBounds({ store, row }, key.levels, nowMs)

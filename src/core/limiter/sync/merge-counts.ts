@@ -12,6 +12,7 @@ import { type Limit, limitOf } from '../limit.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
+import { WORTH_STEP } from '../store/eviction.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
@@ -19,6 +20,7 @@ import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
 import { withoutFutureCounts } from './future-counts.ts'
 import { mergeDates } from './merge-dates.ts'
 import { OverlappingEntries } from './overlapping-entries.ts'
+import { ReceivedWorth } from './received-worth.ts'
 
 /** The table for these counts, if this node can have it. */
 type FindTable = (block: CountsBlock) => KeyStore | undefined
@@ -44,6 +46,10 @@ export class CountsMerger {
   #mayExceedLimits = false
   #hasAuthor = false
   #overlapping: OverlappingEntries | undefined
+  /** See `#retainActors`. */
+  #numbers: readonly number[] = []
+  /** For the present block, once its table is full. */
+  #worth: ReceivedWorth | undefined
 
   constructor(
     actors: ActorTable,
@@ -75,9 +81,9 @@ export class CountsMerger {
     this.#result = emptyResult()
     this.#mayExceedLimits = mayExceedLimits
     this.#hasAuthor = author !== undefined
-    const numbers = this.#retainActors(counts, author)
-    for (const block of counts.blocks) this.#mergeBlock(block, numbers, nowMs)
-    for (const number of numbers) if (number >= 0) this.#actors.release(number)
+    this.#numbers = this.#retainActors(counts, author)
+    for (const block of counts.blocks) this.#mergeBlock(block, nowMs)
+    for (const number of this.#numbers) if (number >= 0) this.#actors.release(number)
     return this.#result
   }
 
@@ -98,7 +104,7 @@ export class CountsMerger {
     })
   }
 
-  #mergeBlock(block: CountsBlock, numbers: readonly number[], nowMs: number): void {
+  #mergeBlock(block: CountsBlock, nowMs: number): void {
     const table = this.#findTable(block)
     const store = table?.hasSlices(block.sliceMs) ? table : undefined
     const limits = block.sliceMs.length
@@ -107,18 +113,23 @@ export class CountsMerger {
       if (store === undefined) this.#result.foreign += 1
       else {
         const order = this.#orderOfEntry(store, block, at)
-        if (order === undefined) this.#mergeEntry(store, block, at, numbers, nowMs)
-        else this.#mergeEntry(store, reorderedEntry(block, at, order), 0, numbers, nowMs)
+        if (order === undefined) this.#mergeEntry(store, block, at, nowMs)
+        else this.#mergeEntry(store, reorderedEntry(block, at, order), 0, nowMs)
       }
       at = end
     }
     this.#mergeOverlapping(nowMs)
+    this.#worth = undefined
   }
 
   #mergeOverlapping(nowMs: number): void {
     const entries = this.#overlapping
     this.#overlapping = undefined
-    const tokens = entries?.merge(nowMs) ?? 0
+    const tokens =
+      entries?.merge(
+        (block, at) => this.#makeRoom(entries.store, entries.key, block, at, nowMs, true),
+        nowMs,
+      ) ?? 0
     if (entries?.dropped) this.#dropOfKey(entries.store, entries.key, entries.dropped, nowMs)
     if (entries === undefined || tokens === 0) return
     const { store, key, isCredit } = entries
@@ -127,6 +138,26 @@ export class CountsMerger {
     else this.#onUse(store.tableName, store.table.hi(key), store.table.lo(key))
     if (!store.table.hasFlag(key, ACTING))
       applyUseOfPeer({ store, row: key }, tokens, isCredit, nowMs)
+  }
+
+  /**
+   * Evicts a key for the entry at `at`, if the table is full and has one that is worth less. New counts of
+   * their author also replace an equal one, like their check: no node sends them again.
+   */
+  #makeRoom(
+    store: KeyStore,
+    key: number,
+    block: CountsBlock,
+    at: number,
+    nowMs: number,
+    overlaps = false,
+  ): void {
+    if (!store.table.isFull) return
+    this.#worth ??= new ReceivedWorth(store, this.#numbers)
+    const worth = this.#worth.of(key, block, at, overlaps, nowMs)
+    const { evicted } = store
+    store.evictKey(key, nowMs, this.#hasAuthor ? worth + WORTH_STEP : worth)
+    if (store.evicted > evicted) this.#drop(1)
   }
 
   #dropOfKey({ eviction, table }: KeyStore, key: number, entries: number, nowMs: number): void {
@@ -156,15 +187,9 @@ export class CountsMerger {
     return this.#hasAuthor || store.ofKey(key).roles === undefined
   }
 
-  #mergeEntry(
-    store: KeyStore,
-    block: CountsBlock,
-    at: number,
-    numbers: readonly number[],
-    nowMs: number,
-  ): void {
+  #mergeEntry(store: KeyStore, block: CountsBlock, at: number, nowMs: number): void {
     const { entries } = block
-    const actor = numbers[entries[at + 2] as number] ?? FORGED
+    const actor = this.#numbers[entries[at + 2] as number] ?? FORGED
     if (actor === OWN) return
     if (actor === FORGED) this.#result.violations += 1
     else if (actor === UNTRACKED) this.#drop(1)
@@ -181,6 +206,8 @@ export class CountsMerger {
       if (this.#overlapping?.belongTo(hi, lo, isCredit) === false) this.#mergeOverlapping(nowMs)
       const hasNoMaximum = isCredit || this.#actors.scope(actor).isSummary
       if (!this.#isPlausible(store, block, at, hasNoMaximum, nowMs)) return
+      if (store.table.isFull && store.table.find(hi, lo) === NO_ROW)
+        this.#makeRoom(store, NO_ROW, block, at, nowMs)
       const key = store.ensureKeyIfRoom(hi, lo, actor)
       if (key === NO_ROW) {
         store.eviction.recordLoss(hi, lo, nowMs)
@@ -204,6 +231,8 @@ export class CountsMerger {
       this.#overlapping.add(actor, block, at)
       return
     }
+    if (store.table.findActorRow(key, actor) === NO_ROW)
+      this.#makeRoom(store, key, block, at, nowMs)
     const row = store.ensureActorRowIfRoom(key, actor)
     if (row === NO_ROW) {
       this.#dropOfKey(store, key, 1, nowMs)

@@ -40,7 +40,7 @@ export class OverlappingEntries {
   }
 
   /** Also corrects the acting owner's bucket. Returns the new tokens, by the limit with the most. */
-  merge(nowMs: number): number {
+  merge(makeRoom: (block: CountsBlock, at: number) => void, nowMs: number): number {
     const { key, isCredit } = this
     const isActing = this.store.table.hasFlag(key, ACTING)
     const store = isActing ? this.store.ofKey(key) : this.store
@@ -48,7 +48,10 @@ export class OverlappingEntries {
       tokens: this.#tokens(index, nowMs),
       levels: isActing ? beforeMerge({ store, row: key }, index, nowMs) : undefined,
     }))
-    for (const entry of this.#entries) this.#addRow(entry, nowMs)
+    for (const entry of this.#entries) {
+      if (store.table.findActorRow(key, entry.actor) === NO_ROW) makeRoom(entry.block, entry.at)
+      this.#addRow(entry, nowMs)
+    }
     removeOverlaps(store, key, nowMs)
     let most = 0
     for (const [index, { tokens, levels }] of before.entries()) {

@@ -2,23 +2,26 @@ import { describe, expect, it } from 'vitest'
 import type { Counts } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
+import type { Refused } from '../../../../src/core/limiter/decision.ts'
 import { createLimit, type Limit } from '../../../../src/core/limiter/limit.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
 import { ACTORS_MAX, ActorTable, SELF } from '../../../../src/core/limiter/store/actor-table.ts'
-import { EVICTION_SCAN_ROWS, KeyMemory } from '../../../../src/core/limiter/store/key-memory.ts'
+import { KeyMemory } from '../../../../src/core/limiter/store/key-memory.ts'
 import { KeyStore } from '../../../../src/core/limiter/store/key-store.ts'
 import { ACTING, DIRTY, HEAD, NO_ROW } from '../../../../src/core/limiter/store/key-table.ts'
 import type { RuleState } from '../../../../src/core/limiter/tables/rule-state.ts'
 import {
+  check,
   limiterOf,
   limitOf,
   liveCounts,
   NOW_MS,
   rowOf,
+  sendCounts,
   stateOf,
   takeAll,
 } from '../../../support/core/limiters.ts'
-import { policyOf, ruleOf } from '../../../support/core/policies.ts'
+import { limitBy, policyOf, ruleOf } from '../../../support/core/policies.ts'
 
 /** 100 tokens, refilled in 10 s. */
 const POLICY = policyOf(10, 1_000, 100)
@@ -89,14 +92,60 @@ describe('a full key table', () => {
     expect(take(state, 'new', 1, retryAtMs)).toBe('allowed')
   })
 
-  it('finds a key to evict anywhere in the table, within a few tries', () => {
-    const rows = 4 * EVICTION_SCAN_ROWS
-    const { state } = limiterWithRows(rows)
-    for (let key = 0; key < rows - 1; key++) take(state, `refused-${key}`, 100)
+  it('finds the only key to evict anywhere in the table', () => {
+    const { state } = limiterWithRows(2_000)
+    for (let key = 0; key < 1_999; key++) take(state, `refused-${key}`, 100)
     take(state, 'idle', 1)
-    let tries = 1
-    while (take(state, 'new', 1) !== 'allowed') tries += 1
-    expect(tries).toBeLessThanOrEqual(rows / EVICTION_SCAN_ROWS)
+    expect(take(state, 'new', 1)).toBe('allowed')
+  })
+
+  it.each([0.25, 0.99])('admits new keys if a share of %d is used up', (share) => {
+    const { state } = limiterWithRows(10_000)
+    for (let key = 0; key < 10_000; key++) take(state, `key-${key}`, key < share * 10_000 ? 100 : 1)
+    const answers = Array.from({ length: 100 }, (_, key) => take(state, `new-${key}`, 1))
+    expect(answers.filter((answer) => answer !== 'allowed')).toEqual([])
+  })
+
+  it('keeps the keys in neighbouring rows that have more usage than those of a flood', () => {
+    const { state } = limiterWithRows(1_000)
+    const customers = Array.from({ length: 900 }, (_, index) => `customer-${index}`)
+    for (const key of customers) take(state, key, 2)
+    for (let flood = 0; flood < 20_000; flood++) take(state, `flood-${flood}`, 1)
+    expect(customers.filter((key) => !hasKey(state, key))).toEqual([])
+  })
+
+  describe.each([
+    { type: 'token-bucket' },
+    { type: 'sliding-window' },
+    { type: 'fixed-window', opens: 'aligned' },
+    { type: 'fixed-window', opens: 'first-hit' },
+  ] as const)('of used-up keys of a $type', (algorithm) => {
+    it.each(['owner', 'replica'])('says at their %s when it has room', (role) => {
+      const rules = [ruleOf(limitBy(algorithm, 5, 3_600_000))]
+      const limiters = ['n1', 'n2'].map((node) => limiterOf(rules, node, { keysMax: 200 }))
+      const [owner, replica] = limiters as [Limiter, Limiter]
+      for (let key = 0; key < 200; key++) check(owner, 5, NOW_MS + key * 1_000, `used-${key}`)
+      const nowMs = NOW_MS + 200_000
+      sendCounts(owner, replica, nowMs)
+      const checkAt = (atMs: number) => check(role === 'owner' ? owner : replica, 1, atMs, 'new')
+      const refusal = checkAt(nowMs) as Refused
+      expect(refusal.reason).toBe('overloaded')
+      expect(checkAt(nowMs + refusal.retryAfterMs - 1)).toMatchObject({ retryAfterMs: 1 })
+      expect(checkAt(nowMs + refusal.retryAfterMs).type).toBe('allowed')
+    })
+  })
+
+  it('reads few rows for each refusal, however many keys are used up', () => {
+    const { state } = limiterWithRows(20_000)
+    for (let key = 0; key < 20_000; key++) take(state, `refused-${key}`, 100)
+    let levels = 0
+    const level = state.store.conservativeLevel.bind(state.store)
+    state.store.conservativeLevel = (...read) => {
+      levels += 1
+      return level(...read)
+    }
+    for (let key = 0; key < 1_000; key++) expect(take(state, `new-${key}`, 1)).toBe('overloaded')
+    expect(levels / 1_000).toBeLessThan(200)
   })
 
   it('stays within its rows under a flood of new keys, and continues to decide', () => {
@@ -115,6 +164,76 @@ describe('a full key table', () => {
     const allowed = takeAll(limiter)
     expect(allowed).toBeGreaterThan(97)
     expect(allowed).toBeLessThanOrEqual(99)
+  })
+})
+
+describe('counts of a peer for a full key table', () => {
+  /** The tokens of several nodes for one key. */
+  function repairOf(limiter: Limiter, key: string, tokens: readonly number[]): Counts {
+    const limit = limitOf(limiter)
+    const { hi, lo } = stateOf(limiter).hash(key)
+    const slicing = { sliceMs: [limit.sliceMs], base: [sliceAt(limit, NOW_MS)] }
+    const entries = tokens.flatMap((count, actor) => [hi, lo, actor, 0, 1, count])
+    return {
+      actors: tokens.map((_, actor) => ({ node: `p${actor}` as NodeId, incarnation: 1 })),
+      blocks: [{ rule: 'rule', ...slicing, entries }],
+    }
+  }
+
+  function fullOf(tokens: number): ReturnType<typeof limiterWithRows> {
+    const full = limiterWithRows(8)
+    for (let key = 0; key < 8; key++) take(full.state, `key-${key}`, tokens)
+    return full
+  }
+
+  it.each([
+    { stored: 1, received: [2], used: 2 },
+    { stored: 1, received: [1], used: 0 },
+    { stored: 4, received: [1, 1, 1, 1, 1], used: 5 },
+    { stored: 5, received: [2, 3], used: 0 },
+    { stored: 99, received: [50, 50], used: 100 },
+    { stored: 100, received: [100], used: 0 },
+  ])('$received tokens beside keys with $stored: $used remain', ({ stored, received, used }) => {
+    const { limiter, state } = fullOf(stored)
+    const result = limiter.merge(repairOf(limiter, 'new', received), undefined, NOW_MS)
+    expect(state.useOf(state.hash('new'), NOW_MS)).toEqual([used])
+    // Either these counts or others are lost.
+    expect(result.dropped).toBe(received.length)
+  })
+
+  it('evict a key with equal usage if they are new, like their check', () => {
+    const { limiter, state } = fullOf(1)
+    limiter.merge(repairOf(limiter, 'new', [1]), 'p0' as NodeId, NOW_MS)
+    expect(hasKey(state, 'new')).toBe(true)
+  })
+
+  it('get a further row for a key that has much usage', () => {
+    const { limiter, state } = fullOf(10)
+    take(state, 'key-0', 50)
+    limiter.merge(repairOf(limiter, 'key-0', [1]), undefined, NOW_MS)
+    expect(state.useOf(state.hash('key-0'), NOW_MS)).toEqual([61])
+  })
+
+  it('evict keys that are used once if they come from a backup', () => {
+    const { limiter, state } = fullOf(1)
+    limiter.mergeBackup(repairOf(limiter, 'new', [60]), NOW_MS)
+    expect(state.useOf(state.hash('new'), NOW_MS)).toEqual([60])
+  })
+})
+
+describe('a growing key table', () => {
+  it('takes memory by its keys, and keeps their usage', () => {
+    const { limiter, state } = limiterWithRows(1_000_000)
+    const keys = Array.from({ length: 2_000 }, (_, index) => `key-${index}`)
+    const costOf = (index: number) => 1 + (index % 100)
+    for (const [index, key] of keys.entries()) take(state, key, costOf(index))
+    expect(state.store.table.words.byteLength / keys.length).toBeLessThan(4 * 150)
+    const replica = limiterOf([ruleOf(POLICY)], 'n2', { keysMax: 1_000_000 })
+    sendCounts(limiter, replica)
+    for (const one of [state, stateOf(replica)]) {
+      const used = keys.map((key) => one.useOf(one.hash(key), NOW_MS)[0])
+      expect(used).toEqual(keys.map((_, index) => costOf(index)))
+    }
   })
 })
 

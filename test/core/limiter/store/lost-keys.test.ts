@@ -34,6 +34,13 @@ describe.each([
     }
   })
 
+  test('keeps the usage of the ended period in a flood of keys that are used once', () => {
+    const limiter = withRows(100)
+    for (let at = 0; at < 90; at++) check(limiter, 7, MARCH, `c${at}`)
+    for (let at = 0; at < 1_000; at++) check(limiter, 1, APRIL, `once${at}`)
+    for (let at = 0; at < 90; at++) expect(previousOf(limiter, `c${at}`)?.used).toBe(7)
+  })
+
   test('computes one level to choose among keys of the ended period', () => {
     const limiter = withRows(200)
     for (let at = 0; at < 200; at++) check(limiter, 7, MARCH, `c${at}`)
