@@ -167,9 +167,9 @@ export const COUNTING: readonly Defect[] = [
     breaks: 'a full table evicts any key, even one that is being refused',
     edits: [
       {
-        file: 'src/core/limiter/store/key-memory.ts',
-        find: 'const used = usedShare(store.ofKey(this.#clockHand), this.#clockHand, nowMs)',
-        replace: 'const used = 0',
+        file: 'src/core/limiter/store/eviction.ts',
+        find: 'const worth = this.worthOf(store, row, nowMs, least)',
+        replace: 'const worth = 0',
       },
     ],
     scenarios: ['key-flood'],
