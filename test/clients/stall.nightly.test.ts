@@ -64,7 +64,12 @@ const CLIENTS: readonly StalledClient[] = [
   { name: 'Go', command: go, connectionsMax: 8, rates: [500, 4_000], missing: WITHOUT_GO },
   // A connection of Python carries one check at a time, so it needs some for those that have waited.
   { name: 'Python threads', command: python('Client'), connectionsMax: 32, missing: noPython },
-  { name: 'Python asyncio', command: python('AsyncClient'), connectionsMax: 32, missing: noPython },
+  {
+    name: 'Python asyncio',
+    command: python('AsyncClient'),
+    connectionsMax: 32,
+    missing: noPython,
+  },
   // A call of fetch takes several times as much processor time.
   { name: 'fetch', command: javascript('fetch'), rates: [100] },
 ]
@@ -169,6 +174,28 @@ describe.for(CLIENTS)('$name', (client) => {
     const { failsForMs } = await run(client, { rate: 500, answerMs: 20, stallMs: STALL_MS })
     expect(failsForMs).toBeLessThan(SLACK_MS)
   })
+
+  for (const [earlier, pauseMs] of [
+    [5, 0],
+    [1, 3_500],
+  ] as const) {
+    it(`gets 30 checks at once from an owner 280 ms away, ${pauseMs} ms after quick ones`, async () => {
+      const relay = await TcpRelay.start((await nodeWith(RULES)).url)
+      const player = await Player.start(await client.command())
+      onTestFinished(() => player.stop())
+      await player.create({ urls: [relay.target] })
+      await player.many(500, { op: 'check', rule: 'api', key: 'warm-up' })
+      await player.create({ urls: [relay.url], deadlineMs: DEADLINE_MS })
+      for (let done = 0; done < earlier; done++) await player.check({ rule: 'api', key: 'near' })
+      await delay(pauseMs)
+      relay.delayMs = 280
+      relay.delaysOnlyChecks = true
+      const load = { op: 'load', count: 30, rate: 1_000, rule: 'api', key: 'far' } as const
+      const { results = [] } = await player.play(load)
+      expect(results).toHaveLength(30)
+      expect(results.flatMap(({ failure, error }) => failure ?? error ?? [])).toEqual([])
+    })
+  }
 
   it('replaces connections that are silently lost', async () => {
     const { failed, failsForMs } = await run(client, { rate: 500, losesConnections: true })

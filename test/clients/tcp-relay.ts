@@ -21,6 +21,8 @@ export class TcpRelay {
   target: string
   /** Each response is this much late. */
   delayMs = 0
+  /** Streams and pings get their answers at once, as at a node that is near, but forwards to a distant owner. */
+  delaysOnlyChecks = false
   /** The most connections that were open at once. */
   peak = 0
   /** Called for all bytes of a client. */
@@ -58,9 +60,9 @@ export class TcpRelay {
     const node = connect({ host: hostname, port: Number(port), noDelay: true })
     const link: Link = { sockets: [client, node] }
     this.peak = Math.max(this.peak, this.#links.add(link).size)
-    const toClient = (act: () => void) => {
+    const toClient = (act: () => void, isPrompt = false) => {
       if (link.fate !== undefined) return
-      if (this.delayMs === 0) act()
+      if (this.delayMs === 0 || isPrompt) act()
       else setTimeout(act, this.delayMs)
     }
     client
@@ -79,7 +81,10 @@ export class TcpRelay {
         node.destroy()
       })
     node
-      .on('data', (bytes) => toClient(() => client.write(bytes)))
+      .on('data', (bytes) => {
+        const isPrompt = this.delaysOnlyChecks && /101 Switching|"live":/.test(`${bytes}`)
+        toClient(() => client.write(bytes), isPrompt)
+      })
       .on('error', () => undefined)
       .on('close', () => toClient(() => client.end()))
   }

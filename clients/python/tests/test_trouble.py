@@ -232,7 +232,7 @@ def test_checks_for_a_silent_node_share_three_new_connections(node: ScriptedNode
 
     def respond(body: dict[str, Any]) -> Iterator[bytes]:
         runs.wait()
-        yield decision(key=body["key"])
+        yield decision(key=body.get("key"))
 
     async def stall(client: AsyncClient) -> list[Answer]:
         start = time.monotonic()
@@ -243,9 +243,9 @@ def test_checks_for_a_silent_node_share_three_new_connections(node: ScriptedNode
         await until_requests(node, 2)
         await asyncio.sleep(3 * answer_seconds)
         checks = asyncio.create_task(check_many(client, 100))
-        await until_requests(node, 5)
+        await until_requests(node, 6)
         await asyncio.sleep(0.1)  # Further connections would arrive by then.
-        assert node.connections == 4
+        assert [path for path, _ in node.requests[2:]] == [*["/v1/check"] * 3, "/livez"]
         runs.set()
         await kept
         return await checks
@@ -253,6 +253,33 @@ def test_checks_for_a_silent_node_share_three_new_connections(node: ScriptedNode
     with async_client_of(node.url) as client:
         answers = asyncio.run(stall(client))
     assert [answer.body["key"] for answer in answers] == [str(key) for key in range(100)]
+
+
+def test_checks_do_not_wait_for_the_answers_of_a_distant_owner(node: ScriptedNode) -> None:
+    has_answered = threading.Event()
+
+    def respond(body: dict[str, Any]) -> Iterator[bytes]:
+        if "key" in body:
+            has_answered.wait()
+        yield decision(key=body.get("key"))
+
+    async def ask_owner(client: AsyncClient) -> list[Answer]:
+        start = time.monotonic()
+        await client.check("api", "near")
+        answer_seconds = time.monotonic() - start
+        node.respond = respond
+        first = asyncio.create_task(client.check("api", "far"))
+        await until_requests(node, 2)
+        await asyncio.sleep(3 * answer_seconds)
+        checks = asyncio.create_task(check_many(client, 30))
+        await until_requests(node, 33)  # With the ping.
+        has_answered.set()
+        await first
+        return await checks
+
+    with async_client_of(node.url) as client:
+        answers = asyncio.run(ask_owner(client))
+    assert [answer.body["key"] for answer in answers] == [str(key) for key in range(30)]
 
 
 def test_a_node_that_has_become_slow_gets_more_connections(node: ScriptedNode) -> None:

@@ -4,7 +4,7 @@ import json
 import math
 import os
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
@@ -23,6 +23,9 @@ T = TypeVar("T")
 CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
 _QUEUE_DEADLINES_MAX = 10  # How long a call waits for a connection while other calls use them.
 _PLACE_DEADLINES_MAX = 4
+# In parts of the deadline. An earlier ping would follow each short pause of a node.
+_PING_AFTER = 1 / 20
+_PING_UNTIL = 1 / 3  # A later answer is the end of a stall, when new connections harm most.
 _REPEATS_MAX = 3  # For a check with an id. A proxy that reloads can break new connections, too.
 
 _encode: Callable[[object], str] = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
@@ -127,6 +130,8 @@ class Attempt(Generic[T]):
     def _wait_for_checks(self, ticket: Ticket) -> Steps[Failure | None]:
         """The wait counts for the deadline, unless it is only for checks that the node answers."""
         self._asked_at, is_stalled = None, False
+        if self.node.pool.check_places.is_ping_due:
+            yield from self._ping_if_silent(ticket)
         while not ticket.has_place:
             if failure := self._waited_too_long():
                 return failure
@@ -135,6 +140,25 @@ class Attempt(Generic[T]):
             yield ticket
         self._asked_at = monotonic()
         return None if self.node.is_healthy() else CIRCUIT_OPEN
+
+    def _ping_if_silent(self, ticket: Ticket) -> Steps[None]:
+        places = self.node.pool.check_places
+        places.is_ping_due = False
+        while places.silent_seconds() < _PING_AFTER * self.share:
+            if ticket.has_place or self._waited_too_long():
+                places.is_ping_due = True
+                return
+            self.is_waiting = self.node.answered_at > self.started_at
+            yield None
+        end = monotonic() + _PING_UNTIL * self.share
+        # The check itself finds out what an error means.
+        with suppress(OSError, NotHttpError), closing(self.node.pool.ping()) as steps:
+            for awaited in steps:
+                if monotonic() >= end:
+                    return
+                yield awaited
+        if monotonic() < end:
+            places.record_ping(self.share)
 
     def _ask_in_place(self) -> Steps[T | Failure]:
         ticket = self._join(self.node.pool.places)

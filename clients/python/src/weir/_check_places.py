@@ -18,6 +18,9 @@ class CheckPlaces(Places):
     for a distant node gets all its connections at once. When the node answers again, the limit
     lasts until no check waits. It doubles after each 50 ms that shorten the queue by less than a
     quarter, so a slow node gets as many connections as it needs.
+
+    A node that waits for a distant owner is silent, too. So the first check in the queue pings it.
+    If the node answers that, the limit ends at once.
     """
 
     _admits_newest = True  # An older check may have no time left, and then costs a connection.
@@ -26,6 +29,9 @@ class CheckPlaces(Places):
     def __init__(self, size_max: int) -> None:
         self._size_max = size_max
         self._fastest = math.inf
+        self.is_ping_due = False
+        """Once for each queue. A race between threads costs a second ping."""
+        self._unlimited_until = -math.inf
         self._round: tuple[float, int] | None = None
         """When it ends, and the length of the queue at its beginning."""
         super().__init__(_UNLIMITED)
@@ -39,7 +45,9 @@ class CheckPlaces(Places):
         self._reset_after_fork()
         with self._lock:
             now = monotonic()
-            if self.size == _UNLIMITED and now - self._silent_since > 2 * self._fastest:
+            is_silent = now - self._silent_since > 2 * self._fastest
+            if self.size == _UNLIMITED and is_silent and now >= self._unlimited_until:
+                self.is_ping_due = True
                 self._limit(len(self._group(None).holders) + kept + _NEW_CONNECTIONS)
             self._silent_since = min(self._silent_since, now)
             return self.join(seconds)
@@ -56,6 +64,12 @@ class CheckPlaces(Places):
                 if self._round and len(members.queue) > _QUEUE_SHARE_MAX * self._round[1]:
                     self.size *= 2
                 self._round = now + _ROUND_SECONDS, len(members.queue)
+
+    def record_ping(self, seconds: float) -> None:
+        """The node runs. For `seconds`, no check waits for another one."""
+        with self._lock:
+            self.size, self._unlimited_until = _UNLIMITED, monotonic() + seconds
+            self._admit(self._group(None))
 
     def record_silence(self) -> None:
         """A check has had its time, and no other one was answered. Kept connections are lost."""

@@ -4,7 +4,7 @@ import math
 import socket
 import ssl
 from collections import deque
-from contextlib import suppress
+from contextlib import closing, suppress
 from time import monotonic
 from typing import Any
 from urllib.parse import urlsplit
@@ -112,6 +112,14 @@ class Pool:
             raise ConnectionError("closed after the request for a stream")
         if reply.status == 101:
             connection.is_stream, self._upgrades_from = True, -math.inf
+
+    def ping(self) -> Steps[None]:
+        """Waits for a response for which the node needs no other one. Any status will do."""
+        with closing((yield from self.connect())) as connection:
+            # With this header, an application that asks itself does not check the request.
+            fields = f"{self._headers}Weir-Timeout-Ms: 1000\r\n"
+            yield from connection.send(f"GET /livez HTTP/1.1\r\n{fields}\r\n".encode())
+            yield from Response().read(connection)
 
     def connect(self) -> Steps[Connection]:
         if self._path is not None:
