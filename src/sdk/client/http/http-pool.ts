@@ -53,6 +53,11 @@ export class HttpPool implements RequestPool, ConnectionListener {
     this.#connectMs = connectMs
   }
 
+  /** Whether requests wait for the answers to others. */
+  get hasQueue(): boolean {
+    return this.#waiting.size > this.#opening.size + this.#doubted.size
+  }
+
   /** When the node has last offered a stream. Each offer is returned once. */
   takeOfferMs(): number {
     const offerMs = this.#offerMs
@@ -76,7 +81,7 @@ export class HttpPool implements RequestPool, ConnectionListener {
     this.#waiting.add(request)
     if (connection === undefined) this.#openConnections()
     else this.#useIfOpen(connection)
-    request.hasQueued ||= this.#waiting.size > this.#opening.size + this.#doubted.size
+    request.hasQueued ||= this.hasQueue
   }
 
   /**

@@ -24,6 +24,8 @@ export class CheckPool implements RequestPool, StreamOpener {
   /** The stream that has taken the place of an expired one. */
   #reopened: StreamConnection | undefined
   #pausedUntilMs = Number.NEGATIVE_INFINITY
+  /** The last offer that no stream has used. */
+  #offerMs = Number.NEGATIVE_INFINITY
 
   constructor(httpPool: HttpPool, connector: Connector) {
     this.#httpPool = httpPool
@@ -102,8 +104,13 @@ export class CheckPool implements RequestPool, StreamOpener {
     if (this.#stream !== undefined) {
       this.#pausedUntilMs = nowMs + (this.#stream.state === 'refused' ? REFUSAL_MS : PAUSE_MS)
     }
+    this.#offerMs = Math.max(this.#offerMs, this.#httpPool.takeOfferMs())
     // An offer from before the end of a stream is out of date: the node may be draining.
-    const isOffered = nowMs - this.#httpPool.takeOfferMs() <= OFFER_MS && this.#stream === undefined
+    if (this.#stream !== undefined) this.#offerMs = Number.NEGATIVE_INFINITY
+    // A burst after a pause cannot wait for a new offer, because a distant owner may delay that answer.
+    const isOffered =
+      nowMs - this.#offerMs <= OFFER_MS ||
+      (this.#httpPool.hasQueue && Number.isFinite(this.#offerMs))
     this.#stream = undefined
     this.#successor?.destroy()
     this.#successor = undefined
