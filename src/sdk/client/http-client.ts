@@ -467,11 +467,15 @@ export class HttpClient implements Client {
     this.#running += 1
     // The circuit breaker records the result.
     const onEnd = () => this.#onEnd(0)
+    const reject = (failure: unknown) => {
+      for (const log of Object.values(this.#outageLogs)) log.onProbeFailure(failure)
+      onEnd()
+    }
     sendWithFailover(
       { ...request, isRepeatable: true, parse: ({ body }) => parseDecision(body) },
       candidates,
       this.#options,
-      { resolve: onEnd, reject: onEnd },
+      { resolve: onEnd, reject },
     )
   }
 

@@ -43,8 +43,13 @@ export class OutageLog {
     this.#lastMs = nowMs
     if (failure.code !== 'circuit_open' || this.#cause === undefined) this.#cause = failure
     // The first checks of an application that asks itself may only miss their deadline.
-    const isNews = failure instanceof ForeignResponse && !this.#isAddressBlamed
+    const isNews = this.#cause instanceof ForeignResponse && !this.#isAddressBlamed
     if (this.#isAnnounced ? isNews : nowMs >= this.#pausedUntilMs) this.#announce(nowMs)
+  }
+
+  /** While the circuit is open, only probes learn that the address is not that of a node. */
+  onProbeFailure(failure: unknown): void {
+    if (this.#checks > 0 && failure instanceof ForeignResponse) this.#cause = failure
   }
 
   /** A short outage during the pause is reported after it. */

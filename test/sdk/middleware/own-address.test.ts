@@ -62,6 +62,14 @@ async function start(build: Build, options?: object) {
   return { url, paths, work }
 }
 
+// First, because the program remembers the ports that its clients have asked, and the system reuses ports.
+test('an application that passes on the checks of other clients still limits them', async () => {
+  const node = await startServers()
+  const { url } = await start((_, work) => (APPS.Express as Build)(node.url, work))
+  const response = await fetch(`${url}/v1/check`, { headers: { 'weir-timeout-ms': '500' } })
+  expect([response.status, response.headers.has('ratelimit')]).toEqual([200, true])
+})
+
 describe.each(Object.entries(APPS))('an application with %s that asks itself', (_, build) => {
   test.each([
     ['/v1/check', {}],
@@ -86,13 +94,6 @@ test('an application that compares limiters does not check its own checks', asyn
   await expect.poll(() => paths).toEqual(['/', '/v1/check', '/last', '/v1/check'])
 })
 
-test('an application that passes on the checks of other clients still limits them', async () => {
-  const node = await startServers()
-  const { url } = await start((_, work) => (APPS.Express as Build)(node.url, work))
-  const response = await fetch(`${url}/v1/check`, { headers: { 'weir-timeout-ms': '500' } })
-  expect([response.status, response.headers.has('ratelimit')]).toEqual([200, true])
-})
-
 test('a store, which sees no requests, stops asking its own application, and says why', async () => {
   const { url, paths } = await start(async (url, work) => {
     const store = new WeirStore({ client: openClient(url, { deadlineMs: 100 }) })
@@ -109,4 +110,21 @@ test('a store, which sees no requests, stops asking its own application, and say
     })
     .toContain(`The response of ${url} is not from a Weir node`)
   expect(paths.filter((path) => path !== '/').length).toBeLessThan(30)
+})
+
+test('the log says why, also if only a probe gets the answer of the application', async () => {
+  let isAnswering = false
+  const url = await serveHttp((_, response) => void (isAnswering && response.end('work')))
+  const client = openClient(url, { deadlineMs: 100 })
+  const check = async () => (await client.check({ rule, key: 'ada' })).failure?.code
+  await expect.poll(check).toBe('circuit_open')
+  isAnswering = true
+  const lines: string[] = []
+  await expect
+    .poll(async () => {
+      await check()
+      lines.push(...(await warnings.read()))
+      return lines.join()
+    })
+    .toContain(`The response of ${url} is not from a Weir node`)
 })
