@@ -81,6 +81,7 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
       'src/protocols/http/check-id.ts',
       'src/protocols/http/failure-report.ts',
       'src/protocols/http/stream/protocol.ts',
+      'src/base/open-files.ts',
       'src/base/options/assert-options.ts',
       'src/base/descriptor-values.ts',
       'src/base/options/field-warnings.ts',

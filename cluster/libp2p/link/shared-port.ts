@@ -1,14 +1,17 @@
 import { Server, type Socket } from 'node:net'
 import type { Listener, Transport } from '@libp2p/interface'
-import { MEMBERS_MAX } from '../../wire/resource-limits.ts'
 import { INBOUND_UPGRADE_TIMEOUT_MS } from '../resource-limits.ts'
 
 export const TOKEN_BYTES = 16
+/**
+ * Sockets that have sent nothing yet. A further one replaces the oldest. A peer sends at once, so only strangers
+ * fill this. Higher: they take the files that snapshots need.
+ */
+export const UNIDENTIFIED_SOCKETS_MAX = 128
 
 /**
  * Accepts direct sockets on libp2p's port, so that peers need no second port. A direct socket
- * starts with a token. All other sockets are passed to libp2p, and so is each one while
- * very many have not sent anything yet.
+ * starts with a token. All other sockets are passed to libp2p.
  */
 export class SharedPort {
   readonly #expectedTokens = new Map<string, (socket: Socket) => void>()
@@ -52,8 +55,12 @@ export class SharedPort {
     }
     server.removeAllListeners('connection')
     server.on('connection', (socket) => {
-      if (this.#unidentifiedSockets.size >= MEMBERS_MAX) passToLibp2p(socket)
-      else this.#identify(socket, passToLibp2p)
+      for (const oldest of this.#unidentifiedSockets) {
+        if (this.#unidentifiedSockets.size < UNIDENTIFIED_SOCKETS_MAX) break
+        this.#unidentifiedSockets.delete(oldest)
+        oldest.destroy()
+      }
+      this.#identify(socket, passToLibp2p)
     })
   }
 

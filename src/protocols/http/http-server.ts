@@ -18,14 +18,13 @@ import type { Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import type { ProxyMatcher } from '../server/auth/trusted-proxies.ts'
 import { answerHalfClosed } from '../server/callers/half-closed-http.ts'
+import { connections } from '../server/connections.ts'
 import type { Openings } from '../server/openings.ts'
 import type { Shedding } from '../server/overload/shedding.ts'
 import {
-  CONNECTIONS_MAX,
   HANDSHAKE_TIMEOUT_MS,
   HEADER_BYTES_MAX,
   HEADERS_TIMEOUT_MS,
-  IDLE_CLOSE_INTERVAL_MS,
   KEEP_ALIVE_MS,
   REQUEST_TIMEOUT_MS,
   TIMEOUT_CHECK_INTERVAL_MS,
@@ -132,7 +131,12 @@ export function buildHttpServer(
     clientErrorHandler,
   })
   if (uploadPath !== undefined) limitRequestTimes(app, uploadPath)
-  limitConnections(app.server, dependencies.metrics)
+  connections.addServer(app.server, () =>
+    dependencies.metrics.rejectedRequests.countShed('connections'),
+  )
+  // By default, Node ignores headers after the first 2000. A client could send so many that those
+  // of the proxy are ignored.
+  app.server.maxHeadersCount = 0
   answerHalfClosed(app.server)
   app.setErrorHandler(onError)
   discardBodies(app)
@@ -143,25 +147,6 @@ export function buildHttpServer(
   routeTable.protectFixedPaths(app)
   dependencies.draining.addServer(app.server)
   return app
-}
-
-/**
- * At the connection limit, idle connections are closed to make room for new ones. Time limits bound
- * the connections that remain: a request has to arrive within seconds.
- */
-function limitConnections(server: Server, metrics: Metrics): void {
-  let idleClosedAtMs = Number.NEGATIVE_INFINITY
-  server.maxConnections = CONNECTIONS_MAX
-  // By default, Node ignores headers after the first 2000. A client could send so many that those
-  // of the proxy are ignored.
-  server.maxHeadersCount = 0
-  server.on('drop', () => {
-    metrics.rejectedRequests.countShed('connections')
-    const nowMs = performance.now()
-    if (nowMs - idleClosedAtMs < IDLE_CLOSE_INTERVAL_MS) return
-    idleClosedAtMs = nowMs
-    server.closeIdleConnections()
-  })
 }
 
 const SERVER_OPTIONS = {

@@ -28,12 +28,5 @@ export const AUTHENTICATION_TIMEOUT_MS = 10_000
 export const STALLED_TIMEOUT_MS = 10_000
 /** How often the two timeouts are checked: each is late by at most this much. */
 export const IDLE_CHECK_INTERVAL_MS = 1_000
-/**
- * Idle connections stay open, because clients keep some in a pool. At the maximum number of
- * connections, those are closed that have been idle for this time.
- */
-export const IDLE_MS_MIN = 60_000
 /** Detects clients that are gone without closing their connection. The default of Redis. */
 export const TCP_KEEP_ALIVE_MS = 300_000
-/** Connections above the maximum that get an error before they are closed. */
-export const REFUSED_CONNECTIONS_MAX = 64

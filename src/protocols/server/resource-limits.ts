@@ -33,24 +33,23 @@ export const TIMEOUT_CHECK_INTERVAL_MS = 1_000
  * clients, and accept up to 60 KiB (Envoy) by default.
  */
 export const HEADER_BYTES_MAX = 64 * 1024
-/** Connections of one server. The listener refuses more before any parsing. */
+/** Connections of callers, at all listeners of a process together. */
 export const CONNECTIONS_MAX = 10_000
 /**
- * Requests of one server that wait for their turn. Further ones are answered at once. Each occupies a
- * connection, and the settlements that they wait for need connections, too.
+ * The part of the limit of open files that they may take. With 1,024 files, the rest is enough for the links
+ * to 100 peers, the sockets that wait at their port, and the data directory.
  */
-export const HELD_REQUESTS_MAX = CONNECTIONS_MAX / 2
+export const CONNECTIONS_SHARE_OF_FILES = 2 / 3
+/**
+ * The part of these connections on which requests of one server wait for their turn. Further ones are answered
+ * at once, because the settlements that they wait for need connections, too.
+ */
+export const HELD_SHARE_OF_CONNECTIONS = 1 / 2
 /**
  * How long an idle connection is kept open. This is longer than the idle timeout of common proxies
  * (60 s), so that the proxy closes first and never sends a request into a closing connection.
  */
 export const KEEP_ALIVE_MS = 72_000
-
-/**
- * Minimum time between two closings of all idle connections, when a server is at its connection
- * limit.
- */
-export const IDLE_CLOSE_INTERVAL_MS = 1_000
 
 /**
  * Event loop lag above which a node is overloaded. A request waits for the end of the turn in which

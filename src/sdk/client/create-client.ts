@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { openFilesMax } from '../../base/open-files.ts'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import { FieldWarnings } from '../../base/options/field-warnings.ts'
 import type { Client } from './client.ts'
@@ -50,17 +50,6 @@ const CHECK_FIELDS = [
 ]
 
 const HELD_CALLS_MAX = 2_000
-
-/** Node has no function for this limit. Other systems than Linux let it have many files. */
-function openFilesMax(): number {
-  try {
-    const [, files] =
-      /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
-    return Number(files ?? Number.POSITIVE_INFINITY)
-  } catch {
-    return Number.POSITIVE_INFINITY
-  }
-}
 
 /**
  * Connects only when the first check is sent.

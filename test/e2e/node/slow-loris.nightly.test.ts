@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
@@ -25,12 +24,11 @@ afterAll(async () => {
   await Promise.all(opened.map((door) => closeServer(door)))
 })
 
-async function openDoor(connectionsMax?: number) {
-  const { data, metrics } = buildServers()
-  if (connectionsMax !== undefined) data.server.maxConnections = connectionsMax
+async function openDoor() {
+  const { data } = buildServers()
   const url = await listen(data, '127.0.0.1:0')
   opened.push(data)
-  return { url, data, metrics }
+  return { url, data }
 }
 
 /** A connection that begins like this, and how long it lasted. */
@@ -118,31 +116,3 @@ describe.concurrent('a slow body on the admin server', () => {
     socket.destroy()
   })
 })
-
-describe.concurrent('a door that is full', () => {
-  test('of slow connections lets others in when their time is over', async () => {
-    const { url, metrics } = await openDoor(20)
-    const all = Array.from({ length: 20 }, () => slow(url, 'GET / HTTP/1.1\r\n'))
-    await Promise.all(all.map(({ socket }) => once(socket, 'connect')))
-    await expect(statusOf(url)).rejects.toThrow('fetch failed')
-    expect(await metrics.exposition()).toMatch(/shed_total\{reason="connections"\} [1-9]/)
-    await within(HEADERS_TIMEOUT_MS + TIMEOUT_CHECK_INTERVAL_MS + SLACK_MS, () => serves(url))
-  })
-
-  test('of idle connections makes room at once', async () => {
-    const { url } = await openDoor(20)
-    const idle = Array.from({ length: 20 }, () =>
-      slow(url, 'GET /livez HTTP/1.1\r\nHost: a\r\n\r\n'),
-    )
-    await Promise.all(idle.map(({ socket }) => once(socket, 'data')))
-    // Sooner than any timeout would close one.
-    await within(HEADERS_TIMEOUT_MS - 1_000, () => serves(url))
-  })
-})
-
-function serves(url: string): Promise<boolean> {
-  return statusOf(url).then(
-    (status) => status === 204,
-    () => false,
-  )
-}

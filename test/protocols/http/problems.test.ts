@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import {
   BATCH_BODY_BYTES_MAX,
   BODY_BYTES_MAX,
-  CONNECTIONS_MAX,
   HEADER_BYTES_MAX,
   HEADERS_TIMEOUT_MS,
   KEEP_ALIVE_MS,
@@ -165,6 +164,5 @@ test('a server has the configured limits', () => {
     headersTimeout: HEADERS_TIMEOUT_MS,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
-    maxConnections: CONNECTIONS_MAX,
   })
 })

@@ -98,7 +98,8 @@ export class RateLimitServer {
   #shareConnections(event: 'connection' | 'secureConnection'): void {
     const { server } = this
     const { clientName } = this.#dependencies
-    const [serveHttp1] = server.listeners(event)
+    // The first listener counts the connection.
+    const [, serveHttp1] = server.listeners(event)
     if (serveHttp1 === undefined) throw new Error(`the server does not listen to "${event}"`)
     server.off(event, serveHttp1 as () => void)
     server.on(event, (socket: Socket) => {

@@ -78,6 +78,11 @@ export class CheckStream {
       .on('end', () => this.#lateChunks === undefined && this.close())
   }
 
+  /** Whether a check that has arrived still lacks its answer. */
+  get isBusy(): boolean {
+    return this.#pending > 0 || this.#isFlushPlanned || this.#lateChunks !== undefined
+  }
+
   /** Time since the last complete line. 0 while checks wait for other nodes. */
   idleMs(nowMs: number): number {
     return this.#pending > 0 ? 0 : nowMs - this.#lastLineMs

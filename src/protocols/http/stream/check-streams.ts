@@ -2,11 +2,11 @@ import type { IncomingHttpHeaders, Server } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClientAddressReader } from '../../server/auth/client-address.ts'
 import { type DataAuth, TOKEN_HEADER } from '../../server/auth/data-auth.ts'
+import { connections } from '../../server/connections.ts'
 import type { Shedding } from '../../server/overload/shedding.ts'
 import { RequestHead } from '../../server/overload/tenant-key.ts'
 import { problem } from '../../server/problem.ts'
 import {
-  IDLE_CLOSE_INTERVAL_MS,
   KEEP_ALIVE_MS,
   SERVER_CLOSE_TIMEOUT_MS,
   STREAMED_CHECK_REQUESTS,
@@ -56,7 +56,6 @@ export class CheckStreams {
   /** For each stream, the header fields with its token. */
   readonly #tokenHeaders = new WeakMap<CheckStream, IncomingHttpHeaders>()
   #idleTimer: NodeJS.Timeout | undefined
-  #roomMadeAtMs = Number.NEGATIVE_INFINITY
 
   constructor(app: FastifyInstance, dependencies: CheckStreamsDependencies) {
     this.#server = app.server
@@ -68,7 +67,6 @@ export class CheckStreams {
     dependencies.auth.tokens?.onChange(() => {
       for (const stream of this.#streams) this.#closeIfUnauthorized(stream)
     })
-    app.server.on('drop', () => this.#makeRoom())
     app.addHook('preClose', async () => this.#close())
   }
 
@@ -103,6 +101,7 @@ export class CheckStreams {
         shedding.rejectsOrCharges(priority, tenant, TENANT_CHECK_TIME, STREAMED_CHECK_REQUESTS),
     })
     readDirectly(socket)
+    connections.setBusyTest(socket, () => stream.isBusy)
     this.#streams.add(stream)
     socket.once('close', () => this.#streams.delete(stream))
     this.#idleTimer ??= setInterval(() => this.#cutIdle(), KEEP_ALIVE_MS).unref()
@@ -121,19 +120,6 @@ export class CheckStreams {
   #cutIdle(): void {
     const nowMs = performance.now()
     for (const stream of this.#streams) if (stream.idleMs(nowMs) >= KEEP_ALIVE_MS) stream.destroy()
-  }
-
-  /**
-   * At the connection limit, idle streams are closed like idle HTTP connections. A stream in use stays,
-   * because its client would need more connections without it.
-   */
-  #makeRoom(): void {
-    const nowMs = performance.now()
-    if (nowMs - this.#roomMadeAtMs < IDLE_CLOSE_INTERVAL_MS) return
-    this.#roomMadeAtMs = nowMs
-    for (const stream of this.#streams) {
-      if (stream.idleMs(nowMs) >= IDLE_CLOSE_INTERVAL_MS) stream.close()
-    }
   }
 
   #close(): void {

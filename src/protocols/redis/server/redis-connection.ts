@@ -5,12 +5,7 @@ import type { LateCallers } from '../../server/callers/late-callers.ts'
 import type { Throttle } from '../commands/throttle.ts'
 import { CommandParser } from '../protocol/command-parser.ts'
 import { error } from '../protocol/reply.ts'
-import {
-  AUTHENTICATION_TIMEOUT_MS,
-  IDLE_MS_MIN,
-  PIPELINE_MAX,
-  STALLED_TIMEOUT_MS,
-} from '../resource-limits.ts'
+import { AUTHENTICATION_TIMEOUT_MS, PIPELINE_MAX, STALLED_TIMEOUT_MS } from '../resource-limits.ts'
 import { type RedisReply, Session, type SessionContext } from '../session.ts'
 
 export interface ConnectionContext extends SessionContext {
@@ -48,8 +43,6 @@ export class RedisConnection {
   readonly #openedMs: number
   /** Whether the client has sent a command or read its replies since the last `checkTimeouts`. */
   #hasProgress = false
-  /** When there was progress last. */
-  #activeMs: number
   /** Since when the node waits for the client to complete something. */
   #waitsSinceMs: number
 
@@ -58,7 +51,6 @@ export class RedisConnection {
     this.#context = context
     this.#session = new Session(id, context, socket.remoteAddress)
     this.#openedMs = nowMs
-    this.#activeMs = nowMs
     this.#waitsSinceMs = nowMs
     socket.on('data', (chunk: Buffer) => {
       if (socket.writableEnded) return
@@ -80,17 +72,15 @@ export class RedisConnection {
     this.#endIfAnswered()
   }
 
-  isIdle(nowMs: number): boolean {
-    return nowMs - this.#activeMs >= IDLE_MS_MIN
+  get isAnswering(): boolean {
+    return this.#hasCommands || this.#waiting !== undefined
   }
 
   /** Ends the connection of a client that is late. Call it regularly. */
   checkTimeouts(nowMs: number): void {
     const { client } = this.#session
-    if (this.#hasProgress) this.#activeMs = nowMs
     const mustRead = this.#socket.writableLength > 0 || this.#socket.writableEnded
-    const isAnswering = this.#hasCommands || this.#waiting !== undefined
-    const mustSend = !isAnswering && this.#parser.hasUnread
+    const mustSend = !this.isAnswering && this.#parser.hasUnread
     if (this.#hasProgress || !(mustRead || mustSend)) this.#waitsSinceMs = nowMs
     this.#hasProgress = false
     const isStalled = nowMs - this.#waitsSinceMs > STALLED_TIMEOUT_MS

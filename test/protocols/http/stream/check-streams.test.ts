@@ -1,19 +1,19 @@
 import { once } from 'node:events'
 import { Agent, request } from 'node:http'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { closeServer } from '../../../../src/protocols/http/draining.ts'
+import { connections } from '../../../../src/protocols/server/connections.ts'
 import { listen } from '../../../../src/protocols/server/listen-address.ts'
 import {
   BATCH_BODY_BYTES_MAX,
   BATCH_CHECKS_MAX,
-  IDLE_CLOSE_INTERVAL_MS,
   KEEP_ALIVE_MS,
   SERVER_CLOSE_TIMEOUT_MS,
   STREAM_PENDING_MAX,
 } from '../../../../src/protocols/server/resource-limits.ts'
-import { openRawStream, portOf, turnsUntil } from '../../../support/http/check-streams.ts'
+import { openRawStream, turnsUntil } from '../../../support/http/check-streams.ts'
 import { buildServers } from '../../../support/http/http-servers.ts'
 import { startServers } from '../../../support/http/test-servers.ts'
 import { usePatientTimers } from '../../../support/patient-clock.ts'
@@ -172,21 +172,20 @@ test('a stream without complete lines is cut after the time of an idle connectio
   expect(nodeSocket.destroyed).toBe(true)
 })
 
-test('at the connection limit an idle stream makes room, and streams in use stay', async () => {
-  useFakeTime()
-  const { stream: idle, nodeSocket, url, data, node } = await start()
-  const [recent, waiting] = [await openRawStream(url), await openRawStream(url)]
+test('at the limit of connections, an idle stream makes room, and one that waits stays', async () => {
+  const { stream: waiting, url, node } = await start()
   node.remote.add('far')
   const forwarded = waiting.ask([1, 500, { ...BODY, key: 'far' }])
   await turnsUntil(() => node.waiting === 1)
-  vi.advanceTimersByTime(IDLE_CLOSE_INTERVAL_MS)
-  await recent.ask(CHECK)
-  data.server.maxConnections = 3
-  connect(portOf(url), '127.0.0.1').on('error', () => undefined)
-  await once(nodeSocket, 'close')
-  expect(await idle.read()).toBe('closing')
+  const idle = await openRawStream(url)
+  const { max } = connections
+  connections.max = 2
+  onTestFinished(() => {
+    connections.max = max
+  })
+  const closed = once(idle.socket, 'end')
   expect((await openRawStream(url)).status).toBe(101)
+  await closed
   node.deliver()
   expect(await forwarded).toMatchObject([[1, { owner: 'n2' }, 0]])
-  expect(await recent.ask(CHECK)).toEqual([expect.arrayContaining([1])])
 })

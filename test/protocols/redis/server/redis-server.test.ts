@@ -6,9 +6,7 @@ import type { Answer } from '../../../../src/core/limiter/check.ts'
 import {
   AUTHENTICATION_TIMEOUT_MS,
   COMMAND_BYTES_MAX,
-  IDLE_MS_MIN,
   PIPELINE_MAX,
-  REFUSED_CONNECTIONS_MAX,
   STALLED_TIMEOUT_MS,
   TRANSACTION_BYTES_MAX,
 } from '../../../../src/protocols/redis/resource-limits.ts'
@@ -334,24 +332,6 @@ describe('clients that keep the node waiting', () => {
       await delay(1)
       vi.advanceTimersByTime(STALLED_TIMEOUT_MS / 10)
     }
-    await server.close()
-  })
-
-  test('refuses connections above the maximum, and closes idle ones then', async () => {
-    vi.useFakeTimers({ toFake: ['setInterval', 'performance'] })
-    const { server, url, counts } = await startRedisServer(node)
-    server.server.maxConnections = REFUSED_CONNECTIONS_MAX + 1
-    const idle = await RedisClient.open(url)
-    expect(await idle.send('PING')).toBe('PONG')
-    const refused = async () => (await (await RedisClient.open(url)).write('', 1)).map(textOf)
-    expect(await refused()).toEqual(['ERR max number of clients reached'])
-    expect(await idle.send('PING')).toBe('PONG')
-    vi.advanceTimersByTime(IDLE_MS_MIN + 2_000)
-    const closed = once(idle.socket, 'close')
-    expect(await refused()).toEqual(['ERR max number of clients reached'])
-    await closed
-    await expect.poll(async () => (await RedisClient.open(url)).send('PING')).toBe('PONG')
-    expect(counts.refused).toBeGreaterThanOrEqual(2)
     await server.close()
   })
 })

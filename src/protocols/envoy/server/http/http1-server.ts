@@ -4,9 +4,9 @@ import type { ListenOptions } from 'node:net'
 import type { Certificate } from '../../../server/auth/certificate.ts'
 import { answerHalfClosed, sendAhead } from '../../../server/callers/half-closed-http.ts'
 import type { LateCallers } from '../../../server/callers/late-callers.ts'
+import { connections } from '../../../server/connections.ts'
 import { openServer } from '../../../server/open-server.ts'
 import {
-  CONNECTIONS_MAX,
   HANDSHAKE_TIMEOUT_MS,
   HEADER_BYTES_MAX,
   HEADERS_TIMEOUT_MS,
@@ -58,7 +58,7 @@ export class Http1Server {
       certificate === undefined
         ? createServer(HTTP1_OPTIONS)
         : createTlsServer({ ...HTTP1_OPTIONS, ...certificate, ...tls })
-    this.server.maxConnections = CONNECTIONS_MAX
+    connections.addServer(this.server)
     answerHalfClosed(this.server)
     lateCallers?.addServer(this.server)
     this.server.on('request', (request, response) => {

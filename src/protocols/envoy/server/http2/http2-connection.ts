@@ -122,6 +122,10 @@ export class Http2Connection {
     this.#deliver(stream)
   }
 
+  get hasCalls(): boolean {
+    return this.#streams.size > 0
+  }
+
   /** Sends a ping. Returns false if the client has not answered the previous one. */
   ping(): boolean {
     if (this.#isSilent) return false

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { LateCallers } from '../../../server/callers/late-callers.ts'
+import { connections } from '../../../server/connections.ts'
 import { SERVER_CLOSE_TIMEOUT_MS } from '../../../server/resource-limits.ts'
 import { GOAWAY_NOTICE_MS, HTTP2_PING_INTERVAL_MS, MESSAGE_TIMEOUT_MS } from '../resource-limits.ts'
 import { Http2Connection } from './http2-connection.ts'
@@ -56,6 +57,7 @@ export class Http2Connections {
       incomplete: this.#incomplete,
     })
     this.#connections.set(connection, socket)
+    connections.setBusyTest(socket, () => connection.hasCalls)
     socket.on('data', (chunk: Buffer) => connection.receive(chunk))
     socket.on('end', () => {
       connection.onClientEnded()

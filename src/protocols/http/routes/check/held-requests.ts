@@ -2,8 +2,12 @@ import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Reserved } from '../../../../runtime/checks/reservations.ts'
 import type { Status } from '../../../../runtime/status/status.ts'
+import { connections } from '../../../server/connections.ts'
 import { ProblemError, problem } from '../../../server/problem.ts'
-import { DRAINING_RETRY_AFTER_S, HELD_REQUESTS_MAX } from '../../../server/resource-limits.ts'
+import {
+  DRAINING_RETRY_AFTER_S,
+  HELD_SHARE_OF_CONNECTIONS,
+} from '../../../server/resource-limits.ts'
 import { WAIT_HEADER } from './check-schema.ts'
 
 export function asksToWait(headers: IncomingHttpHeaders): boolean {
@@ -35,7 +39,7 @@ export class HeldRequests {
     response: ServerResponse,
     decide: (signal?: AbortSignal) => Result | Promise<Result>,
   ): Promise<Result> {
-    if (this.#count >= HELD_REQUESTS_MAX) return decide()
+    if (this.#count >= HELD_SHARE_OF_CONNECTIONS * connections.max) return decide()
     const closed = new AbortController()
     const onClose = () => closed.abort()
     // A response that waits behind another one has no socket yet, and would not be closed with it.

@@ -2,7 +2,7 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { HeldRequests } from '../../../../../src/protocols/http/routes/check/held-requests.ts'
-import { HELD_REQUESTS_MAX } from '../../../../../src/protocols/server/resource-limits.ts'
+import { connections } from '../../../../../src/protocols/server/connections.ts'
 import { SMALL_TABLES } from '../../../../support/core/nodes.ts'
 import { countHeldRequests } from '../../../../support/http/held-requests.ts'
 import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
@@ -78,7 +78,7 @@ test('a server holds so few requests that others still get a connection', async 
       mayWait.push(signal !== undefined)
       return answer
     })
-  await Promise.all(Array.from({ length: HELD_REQUESTS_MAX + 1 }, hold))
+  await Promise.all(Array.from({ length: Math.ceil(connections.max / 2) + 1 }, hold))
   await hold()
   expect(mayWait.slice(-3)).toEqual([true, false, true])
 })
