@@ -35,7 +35,10 @@ const TLS = [
 
 /** For commands that ask a data server. */
 export const URL = [
-  new Option('--url <address>', ADDRESS).default('http://127.0.0.1:8080'),
+  new Option('--url <address>', ADDRESS).default(
+    'http://127.0.0.1:8080',
+    'the first address in WEIR_URL, or http://127.0.0.1:8080',
+  ),
   new Option(
     '--token-file <file>',
     'file with the access token for the data server (default: the token in WEIR_TOKEN)',

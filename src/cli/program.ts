@@ -4,6 +4,7 @@ import { currentRelease } from '../base/release.ts'
 import { CommandError, type ExitCode } from '../base/terminal/exit-code.ts'
 import { commanderLines } from '../base/terminal/output.ts'
 import type { Terminal } from '../base/terminal/terminal.ts'
+import { ENDPOINT_FORMAT, parseEndpoint } from '../sdk/client/http/endpoint.ts'
 import { COMMAND_NOTES } from './command-notes.ts'
 import { ADMIN, type CommandDefinition, JSON_OUTPUT, OUTPUT, URL } from './command-options.ts'
 import { COMMAND_GROUPS, COMMANDS } from './command-table.ts'
@@ -117,7 +118,7 @@ function valuesOf(command: Command): Record<string, unknown> {
   return { ...command.opts(), ...Object.fromEntries(values) }
 }
 
-/** The address and the files that follow from the variables of a node, and the token of clients. */
+/** The address and the files that follow from the variables of a node, or from those of clients. */
 function ownNodeValues(
   command: Command,
   { options = [] }: CommandDefinition,
@@ -126,11 +127,21 @@ function ownNodeValues(
   const name = [URL[0], ADMIN[0]].find((option) => options.includes(option))?.attributeName()
   if (name === undefined) return {}
   const given = command.opts()
-  const typed = command.getOptionValueSource(name) === 'default' ? undefined : given[name]
+  const isTyped = command.getOptionValueSource(name) !== 'default'
+  const typed = isTyped ? given[name] : name === 'url' ? urlOfClients(variables) : undefined
   const own = accessToOwnNode(name === 'url' ? 'listen' : 'admin', typed, given, variables)
   const token = name === 'url' && given.tokenFile === undefined && variables.WEIR_TOKEN?.trim()
   return {
+    ...(typed !== undefined && { [name]: typed }),
     ...(own !== undefined && { ...own.access, [name]: own.address }),
     ...(token && { token, tokenFile: undefined }),
   }
+}
+
+/** All nodes in the list belong to one cluster, so any of them can answer. */
+function urlOfClients(variables: Terminal['variables']): string | undefined {
+  const first = variables.WEIR_URL?.split(',')[0]?.trim()
+  if (!first) return undefined
+  if (parseEndpoint(first) !== undefined) return first
+  throw new CommandError(`WEIR_URL is not valid: ${ENDPOINT_FORMAT}`, { exit: 'configuration' })
 }

@@ -264,3 +264,17 @@ test.each([
     `error: unknown option '${option}'\n(Did you mean ${suggestion}?)`,
   )
 })
+
+test('commands ask the first node in WEIR_URL, unless --url names another', async () => {
+  const other = await serveHttp((_, response) => void response.writeHead(404).end())
+  const exitOf = (command: string, variable: string, ...args: string[]) => {
+    terminal = new RecordedTerminal({ WEIR_URL: variable, WEIR_LISTEN: new URL(other).host })
+    return run([command, '--rule', 'login', '--key', key, ...args], terminal)
+  }
+  for (const command of ['check', 'gate', 'peek', 'explain'])
+    expect(await exitOf(command, ` ${url} , ${other}`), command).toBe('ok')
+  expect(await exitOf('check', other, '--url', url)).toBe('ok')
+  expect(await exitOf('check', '')).toBe('rejected')
+  expect(await exitOf('check', 'ftp://weir')).toBe('configuration')
+  expect(terminal.errors).toEqual([expect.stringContaining('WEIR_URL is not valid')])
+})
