@@ -3,19 +3,22 @@
 # They are right for scrape intervals of up to a minute, the default of Prometheus. A rate looks back for at
 # most as long as its alert waits. So what happens once does not fire it.
 #
-# `job` is the name of the scrape job. If one job scrapes several clusters, give their targets a label
-# `cluster` and write `job, cluster` wherever these rules say `job`.
+# A cluster is a scrape job, or its part in one `namespace`. If something else separates your clusters, such as a
+# label `cluster`, add it wherever these rules say `job, namespace`.
 groups:
   - name: weir
     rules:
       # Write how many nodes should run. Prometheus cannot know it: a node that was never started, or that
-      # service discovery has removed, is no target.
+      # service discovery has removed, is no target. With several clusters, repeat this rule with the labels of each.
       - record: job:weir_nodes:expected
         expr: vector(3)
         labels: { job: weir }
 
       - alert: WeirClusterDown
-        expr: job:weir_nodes:expected{job="weir"} > 0 unless on (job) up{job="weir"} == 1
+        # The part after `or` is for an expected number without `namespace`, here and in the next alert.
+        expr: >-
+          job:weir_nodes:expected{job="weir"} > 0
+          unless on (job, namespace) (up{job="weir"} == 1 or group by (job) (up{job="weir"} == 1))
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -25,7 +28,9 @@ groups:
 
       - alert: WeirNodesMissing
         # Targets that do not answer have the next alert.
-        expr: job:weir_nodes:expected{job="weir"} - on (job) count by (job) (up{job="weir"}) > 0
+        expr: >-
+          job:weir_nodes:expected{job="weir"}
+          - on (job, namespace) (count by (job, namespace) (up{job="weir"}) or count by (job) (up{job="weir"})) > 0
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -43,7 +48,7 @@ groups:
           runbook: docs/operation/alerts.md#weirnodedown
 
       - alert: WeirSplit
-        expr: min by (job) (rate_limiter_partition_weight unless on (job, instance) rate_limiter_refused == 1) < 1
+        expr: min by (job, namespace) (rate_limiter_partition_weight unless on (job, namespace, instance) rate_limiter_refused == 1) < 1
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -52,7 +57,7 @@ groups:
           runbook: docs/operation/alerts.md#weirsplit
 
       - alert: WeirNodeIsolated
-        expr: rate_limiter_peers{state="active"} == 0 and on (job) count by (job) (rate_limiter_partition_weight) > 1
+        expr: rate_limiter_peers{state="active"} == 0 and on (job, namespace) count by (job, namespace) (rate_limiter_partition_weight) > 1
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -82,7 +87,7 @@ groups:
       - alert: WeirClientsFailing
         # `unless` finds the failures that a new node has counted before its first scrape.
         expr: >-
-          sum by (job) (
+          sum by (job, namespace) (
             (rate_limiter_client_failures_total unless last_over_time(rate_limiter_client_failures_total[1h] offset 3m))
             or increase(rate_limiter_client_failures_total[3m])
           ) > 0
@@ -94,7 +99,7 @@ groups:
 
       - alert: WeirRuleUnknown
         # A node has this series only until five minutes after the last such check.
-        expr: group by (job, rule) (rate_limiter_unknown_rule_checks_total > 0)
+        expr: group by (job, namespace, rule) (rate_limiter_unknown_rule_checks_total > 0)
         labels: { severity: critical }
         annotations:
           summary: Checks name the rule {{ $labels.rule }}, which nodes of {{ $labels.job }} do not have, so onFailure decides them
@@ -103,7 +108,7 @@ groups:
 
       - alert: WeirProxyUntrusted
         expr: >-
-          sum by (job) (
+          sum by (job, namespace) (
             (rate_limiter_untrusted_proxy_requests_total unless last_over_time(rate_limiter_untrusted_proxy_requests_total[1h] offset 3m))
             or increase(rate_limiter_untrusted_proxy_requests_total[3m])
           ) > 0
@@ -114,7 +119,7 @@ groups:
           runbook: docs/operation/alerts.md#weirproxyuntrusted
 
       - alert: WeirTokenMissing
-        expr: sum by (job) (rate(rate_limiter_unauthorized_total{reason="missing"}[3m])) > 0
+        expr: sum by (job, namespace) (rate(rate_limiter_unauthorized_total{reason="missing"}[3m])) > 0
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -126,10 +131,10 @@ groups:
         # A sidecar gets no checks, and either the average one gets so many that this is no chance, or no
         # running node has ever had one. In a quiet night they have had some, unless all are new.
         expr: >-
-          (rate_limiter_sidecar_ready == 1 unless on (job, instance) rate(rate_limiter_checks_total[3m]) > 0)
-          and on (job) (
-            sum by (job) (increase(rate_limiter_checks_total[3m])) > 5 * sum by (job) (rate_limiter_sidecar_ready)
-            or (rate_limiter_sidecar_ready unless on (job) rate_limiter_checks_total > 0)
+          (rate_limiter_sidecar_ready == 1 unless on (job, namespace, instance) rate(rate_limiter_checks_total[3m]) > 0)
+          and on (job, namespace) (
+            sum by (job, namespace) (increase(rate_limiter_checks_total[3m])) > 5 * sum by (job, namespace) (rate_limiter_sidecar_ready)
+            or (rate_limiter_sidecar_ready unless on (job, namespace) rate_limiter_checks_total > 0)
           )
         for: 5m
         labels: { severity: warning }
@@ -140,7 +145,7 @@ groups:
 
       - alert: WeirCopiesLost
         # Nodes report a loss for ten minutes. After a short split, the counts are back.
-        expr: max by (job) (rate_limiter_copies_lost) == 1
+        expr: max by (job, namespace) (rate_limiter_copies_lost) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -149,7 +154,7 @@ groups:
           runbook: docs/operation/alerts.md#weircopieslost
 
       - alert: WeirFallbacks
-        expr: sum by (job) (rate(rate_limiter_inexact_answers_total[3m])) > 0.01 * sum by (job) (rate(rate_limiter_checks_total[3m]))
+        expr: sum by (job, namespace) (rate(rate_limiter_inexact_answers_total[3m])) > 0.01 * sum by (job, namespace) (rate(rate_limiter_checks_total[3m]))
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -166,7 +171,7 @@ groups:
           runbook: docs/operation/alerts.md#weirrulesrefused
 
       - alert: WeirRulesDiffer
-        expr: count by (job) (count by (job, version) (rate_limiter_config_info)) > 1
+        expr: count by (job, namespace) (count by (job, namespace, version) (rate_limiter_config_info)) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -175,7 +180,7 @@ groups:
           runbook: docs/operation/alerts.md#weirrulesdiffer
 
       - alert: WeirClocksDiffer
-        expr: max by (job, peer) (abs(rate_limiter_clock_offset_seconds) unless on (job, instance) rate_limiter_refused == 1) > 0.25
+        expr: max by (job, namespace, peer) (abs(rate_limiter_clock_offset_seconds) unless on (job, namespace, instance) rate_limiter_refused == 1) > 0.25
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -210,7 +215,7 @@ groups:
           runbook: docs/operation/alerts.md#weirfilesdamaged
 
       - alert: WeirRolloutReverted
-        expr: max by (job, of) (rate_limiter_rollout_info{state="reverted"}) unless max by (job, of) (rate_limiter_rollout_info{state="reverted"} offset 1h)
+        expr: max by (job, namespace, of) (rate_limiter_rollout_info{state="reverted"}) unless max by (job, namespace, of) (rate_limiter_rollout_info{state="reverted"} offset 1h)
         labels: { severity: info }
         annotations:
           summary: The new limits of {{ $labels.of }} refused too much and were reverted
@@ -222,14 +227,14 @@ groups:
         # ago. Those of blocked keys are intended.
         expr: >-
           (
-            sum by (job, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m]))
-              > 3 * sum by (job, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m] offset 1d))
+            sum by (job, namespace, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m]))
+              > 3 * sum by (job, namespace, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m] offset 1d))
             or
-            sum by (job, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m]))
-              > 0.1 * sum by (job, rule) (rate(rate_limiter_checks_total[10m]))
+            sum by (job, namespace, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m]))
+              > 0.1 * sum by (job, namespace, rule) (rate(rate_limiter_checks_total[10m]))
             unless
-            sum by (job, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m] offset 1d))
-              > 0.1 * sum by (job, rule) (rate(rate_limiter_checks_total[10m] offset 1d))
+            sum by (job, namespace, rule) (rate(rate_limiter_denials_total{reason!="blocked"}[10m] offset 1d))
+              > 0.1 * sum by (job, namespace, rule) (rate(rate_limiter_checks_total[10m] offset 1d))
           ) > 1
         for: 10m
         labels: { severity: warning }
@@ -239,7 +244,7 @@ groups:
           runbook: docs/operation/alerts.md#weirrefusalsunusual
 
       - alert: WeirLatencyHigh
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(rate_limiter_latency_seconds_bucket[5m]))) > 0.005
+        expr: histogram_quantile(0.99, sum by (job, namespace, le) (rate(rate_limiter_latency_seconds_bucket[5m]))) > 0.005
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -250,7 +255,7 @@ groups:
       - alert: WeirOverloaded
         # Requests with a low priority are meant to be refused.
         expr: >-
-          sum by (job, instance) (
+          sum by (job, namespace, instance) (
             rate(rate_limiter_shed_requests_total{priority!="low"}[3m])
             or rate(rate_limiter_shed_total{reason="connections"}[3m])
           ) > 0

@@ -5,6 +5,7 @@ import { ADVICE } from '../../src/insight/health/doctor-checks.ts'
 import type { Priority } from '../../src/rules/priority.ts'
 import { mainCases } from '../support/main-cases.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { CHART, helm, manifestsIn, missingHelm } from './chart.ts'
 import { promtool } from './promtool.ts'
 import { readRepositoryFile } from './read-file.ts'
 
@@ -298,28 +299,89 @@ function shedRequests(byPriority: Readonly<Record<Priority, string>>): Series {
   return Object.fromEntries(series)
 }
 
+function withTargets(series: Series): Series {
+  const hasTargets = Object.keys(series).some((name) => name.startsWith('up{'))
+  return hasTargets ? series : { ...targets('1x400', '1x400', '1x400'), ...series }
+}
+
+function withLabels(series: Series, labels: string): Series {
+  return Object.fromEntries(
+    Object.entries(series).map(([name, values]) => [name.replace('job="weir"', labels), values]),
+  )
+}
+
+/** `firing`: the name and the namespace of each alert. */
 function toPromtoolTest(
   series: Series,
   firing: readonly string[],
   interval: string,
   afterMinutes = 20,
 ) {
-  const hasTargets = Object.keys(series).some((name) => name.startsWith('up{'))
-  const all = hasTargets ? series : { ...targets('1x400', '1x400', '1x400'), ...series }
   return {
     interval,
-    input_series: Object.entries(all).map(([name, values]) => {
+    input_series: Object.entries(series).map(([name, values]) => {
       return { series: name, values: values.replace('INTERVAL', `${SECONDS.get(interval)}`) }
     }),
     promql_expr_test: [
       {
-        expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
+        expr: 'group by (alertname, namespace) (ALERTS{alertstate="firing"})',
         eval_time: `${afterMinutes}m`,
-        exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+        exp_samples: firing.map((labels) => ({ labels, value: 1 })),
       },
     ],
   }
 }
+
+interface SetUp {
+  readonly name: string
+  /** The files of Prometheus, or why they cannot be made. */
+  rules(): readonly string[] | string
+  /** For each cluster, the labels of its series, and the further ones of its alerts. Only the first has faults. */
+  readonly labelsOf: readonly (readonly [series: string, alerts?: string])[]
+}
+
+const rendered = new Map<string, string>()
+
+/** The rules that the chart installs for each `namespace/release`. */
+function rulesOfChart(...releases: readonly string[]): SetUp['rules'] {
+  const render = (release: string) => {
+    const [namespace = '', name = ''] = release.split('/')
+    const flags = ['--namespace', namespace, '--set=monitoring.alerts=true']
+    const manifests = manifestsIn(helm('template', name, CHART, ...flags).stdout)
+    return stringify(manifests.find((one) => one?.kind === 'PrometheusRule')?.spec)
+  }
+  return () =>
+    (rendered.size === 0 ? missingHelm() : undefined) ??
+    releases.map((one) => rendered.get(one) ?? rendered.set(one, render(one)).get(one) ?? '')
+}
+
+const IN_PRODUCTION = ',namespace="production"'
+const PRODUCTION = [`job="weir"${IN_PRODUCTION}`, IN_PRODUCTION] as const
+const STAGING = ['job="weir",namespace="staging"'] as const
+const EXPECTED_RULE = /^ +- record:.*?\}\n/ms
+
+const SET_UPS: readonly SetUp[] = mainCases(2, [
+  { name: 'with the file', rules: () => [text], labelsOf: [['job="weir"', '']] },
+  {
+    name: 'with the file and two namespaces',
+    rules: () => [
+      text.replace(EXPECTED_RULE, (rule) =>
+        ['production', 'staging'].map((one) => rule.replace('}', `, namespace: ${one} }`)).join(''),
+      ),
+    ],
+    labelsOf: [PRODUCTION, STAGING],
+  },
+  {
+    name: 'with one name in two namespaces, and a further release',
+    rules: rulesOfChart('production/weir', 'staging/weir', 'production/shop'),
+    labelsOf: [PRODUCTION, STAGING, [`job="shop-weir"${IN_PRODUCTION}`]],
+  },
+  {
+    name: 'with the chart and a scrape job without namespaces',
+    rules: rulesOfChart('production/weir'),
+    labelsOf: [['job="weir"', IN_PRODUCTION]],
+  },
+])
 
 const { write } = temporaryFolder()
 const found = findProgram('prometheus', '--version')
@@ -329,25 +391,48 @@ describe('each alert', () => {
     expect(Object.keys(CASES)).toEqual(alerts.map(({ alert }) => alert))
   })
 
-  test.for(mainCases(2, alerts))(
-    '$alert fires only if something is wrong',
-    ({ alert }, { skip }) => {
-      if (found !== true) return skip(found)
-      const example = CASES[alert] as Case
-      write('alerts.yml', text)
-      const { fault, alsoFiring = [], otherFaults = [], health, interval, afterMinutes } = example
-      const intervals = interval === undefined ? [...SECONDS.keys()] : [interval]
-      const tests = intervals.flatMap((each) => [
-        toPromtoolTest(fault, [alert, ...alsoFiring], each, afterMinutes),
-        ...otherFaults.map((other) => toPromtoolTest(other, [alert], each, afterMinutes)),
-        ...[health, ...(example.otherHealth ?? [])].map((well) =>
-          toPromtoolTest(well, [], each, afterMinutes),
-        ),
-      ])
-      const suite = { rule_files: ['alerts.yml'], evaluation_interval: interval ?? '15s', tests }
-      promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
-    },
-  )
+  for (const { name, rules, labelsOf } of SET_UPS) {
+    test.for(mainCases(2, alerts))(
+      `$alert fires only if something is wrong, ${name}`,
+      ({ alert }, { skip }) => {
+        if (found !== true) return skip(found)
+        const files = rules()
+        if (typeof files === 'string') return skip(files)
+        const example = CASES[alert] as Case
+        const { fault, alsoFiring = [], otherFaults = [], health, interval, afterMinutes } = example
+        const intervals = interval === undefined ? [...SECONDS.keys()] : [interval]
+        const testOf = (series: Series, firing: readonly string[], each: string) => {
+          const clusters = labelsOf.map(([labels], at) => {
+            // The healthy neighbour has other rules.
+            const version = { [`rate_limiter_config_info{${NODE},version="other"}`]: '1x400' }
+            const neighbour = alert === 'WeirRulesDiffer' ? version : health
+            return withLabels(withTargets(at === 0 ? series : neighbour), labels)
+          })
+          const expected = firing.map((one) => `{alertname="${one}"${labelsOf[0]?.[1]}}`)
+          return toPromtoolTest(Object.assign({}, ...clusters), expected, each, afterMinutes)
+        }
+        const tests = intervals.flatMap((each) => [
+          testOf(fault, [alert, ...alsoFiring], each),
+          ...otherFaults.map((other) => testOf(other, [alert], each)),
+          ...[health, ...(example.otherHealth ?? [])].map((well) => testOf(well, [], each)),
+        ])
+        const rule_files = files.map((content, at) => write(`alerts-${at}.yml`, content))
+        const suite = { rule_files, evaluation_interval: interval ?? '15s', tests }
+        promtool('test', 'rules', write(`${alert}.yml`, stringify(suite)))
+      },
+    )
+  }
+
+  test('about missing nodes works if only the targets have a namespace', ({ skip }) => {
+    if (found !== true) return skip(found)
+    const tests = [
+      [targets('1x99', '1x99', '1x99'), []] as const,
+      [targets('1x99'), ['{alertname="WeirNodesMissing"}']] as const,
+      [targets('1x3 stale'), ['{alertname="WeirClusterDown"}']] as const,
+    ].map(([series, firing]) => toPromtoolTest(withLabels(series, PRODUCTION[0]), firing, '1m'))
+    const suite = { rule_files: [write('alerts.yml', text)], tests }
+    promtool('test', 'rules', write('one-namespace.yml', stringify(suite)))
+  })
 
   test('for an unknown rule names the rule', ({ skip }) => {
     if (found !== true) return skip(found)

@@ -54,13 +54,11 @@ test('monitoring contains the alerts and the dashboard, for the job of the relea
     return kind === 'Service' && Object.entries(matchLabels).every(has)
   })
   expect(monitored.map(({ metadata }) => metadata.name)).toEqual(['west-peers'])
-  const inWest = (text: string) => text.replaceAll('job="weir"', 'job="west"')
   const alerts = chart.get('PrometheusRule', 'west')
   expect(alerts.metadata.labels).toMatchObject({ release: 'prometheus' })
-  const [, ...rules] = parse(inWest(readRepositoryFile('deploy/prometheus/alerts.yml'))).groups[0]
-    .rules
+  // alerts.slow.test.ts evaluates them.
   const expected = { expr: expect.stringContaining('statefulset="west"'), labels: { job: 'west' } }
-  expect(alerts.spec.groups[0].rules).toMatchObject([expected, ...rules])
+  expect(alerts.spec.groups[0].rules[0]).toMatchObject(expected)
   const text = chart.get('ConfigMap', 'west-dashboard').data?.['west.json'] ?? ''
   const original = readRepositoryFile('deploy/grafana/dashboards/weir.json')
   expect(JSON.parse(text)).toEqual(JSON.parse(original.replaceAll('weir-prometheus', 'prometheus')))

@@ -37,6 +37,7 @@ describe('the dashboard', () => {
     const known = [
       'node',
       'instance',
+      'namespace',
       'job',
       'le',
       ...series.flatMap((it) => metrics.get(metricOf(it))?.labels ?? []),

@@ -28,7 +28,7 @@ spec:
     - type: prometheus
       metadata:
         serverAddress: {{ .prometheus }}
-        query: sum(rate(rate_limiter_checks_total{job="{{ $name }}"}[2m]))
+        query: sum(rate(rate_limiter_checks_total{ {{- include "weir.series" $ -}} }[2m]))
         threshold: {{ .checksPerSecond | toJson | quote }}
   {{- else }}
   minReplicas: {{ .minReplicas }}

@@ -13,6 +13,24 @@ vector(1)
 {{- end }}
 {{- end }}
 
+{{- /* One Prometheus often reads several releases, also of the same name. So each rule sees only its own. */}}
+{{- define "weir.alerts" -}}
+{{- $name := include "weir.name" . }}
+{{- $rules := .Files.Get "files/alerts.yml" | replace "{job=\"weir\"}" "{}" }}
+{{- $rules = regexReplaceAll "(?m)^ *#.*\n" $rules "" }}
+{{- $rules = regexReplaceAll "(rate_limiter_\\w+)([^\\w{])" $rules "${1}{}${2}" }}
+{{- $rules = regexReplaceAll "\\b(up|expected|rate_limiter_\\w+)\\{" $rules (printf "${1}{%s," (include "weir.series" .)) }}
+{{- /* Routes of Alertmanager need the namespace on each alert, also if the series lack it. */}}
+{{- $rules = replace "job, namespace" "job" $rules | replace ",}" "}" | replace "{ job: weir }" (printf "{ job: %q }" $name) }}
+{{- $rules = replace "labels: { " (printf "labels: { namespace: %q, " .Release.Namespace) $rules }}
+{{- replace "vector(3)" (include "weir.expectedNodes" .) $rules }}
+{{- end }}
+
+{{- /* Selects the series of this release. Those of a scrape job of the user may have no namespace. */}}
+{{- define "weir.series" -}}
+job="{{ include "weir.name" . }}",namespace=~"{{ .Release.Namespace }}{{ if not .Values.monitoring.serviceMonitor }}|{{ end }}"
+{{- end }}
+
 {{- $name := include "weir.name" . }}
 {{- with .Values.monitoring }}
 {{- if .serviceMonitor }}
@@ -60,9 +78,7 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- $rules := $.Files.Get "files/alerts.yml" | replace "job=\"weir\"" (printf "job=%q" $name) }}
-  {{- $rules = replace "{ job: weir }" (printf "{ job: %q }" $name) $rules }}
-  {{- replace "vector(3)" (include "weir.expectedNodes" $) $rules | nindent 2 }}
+  {{- include "weir.alerts" $ | nindent 2 }}
 {{- end }}
 {{- if .dashboard }}
 ---

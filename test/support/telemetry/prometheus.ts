@@ -122,6 +122,6 @@ interface Alerts {
 export function dashboardQuery(expr: string, rateInterval: string): string {
   return expr
     .replaceAll('$cluster', 'weir')
-    .replace(/\$node|\$rule/g, '.*')
+    .replace(/\$namespace|\$node|\$rule/g, '.*')
     .replaceAll('$__rate_interval', rateInterval)
 }
