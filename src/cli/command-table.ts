@@ -566,6 +566,10 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       ...ADMIN,
       OUTPUT,
       new Option('--dry-run', 'only verify the file, without a node'),
+      new Option(
+        '--watch',
+        'keep running, and restore the folder whenever all nodes have lost their counts',
+      ).conflicts('dryRun'),
       new Option('--accept-old', 'also restore the limits of a backup that is older than 90 days'),
       MEMBERS_TIMEOUT,
     ],

@@ -79,8 +79,8 @@ async function isExistingFolder(path: string): Promise<boolean> {
 }
 
 /** Passes the bytes on as they come, and resolves only if they are a complete backup. */
-async function download(
-  { admin, timeout, ...access }: BackupOptions,
+export async function download(
+  { admin, timeout, ...access }: Omit<BackupOptions, 'path'>,
   write: (chunk: Buffer) => Promise<void>,
 ): Promise<BackupDescription> {
   async function* copied(body: AsyncIterable<Buffer>) {

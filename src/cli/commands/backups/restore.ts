@@ -1,6 +1,7 @@
 import { open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
 import { countText } from '../../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
@@ -23,6 +24,8 @@ import { expandHome } from '../../expand-home.ts'
 import { type AdminCommandOptions, unexpectedResponseError } from '../../node-client.ts'
 import { queryText } from '../../node-requests.ts'
 import { streamRequest } from '../../node-stream.ts'
+import { fetchClusterStatus } from '../cluster-status.ts'
+import { download } from './backup.ts'
 import {
   chunksOf,
   contentFields,
@@ -31,6 +34,7 @@ import {
   describeFile,
   fileError,
   isBackupName,
+  isSuperseded,
   STANDARD_STREAM,
   silenceMsOf,
 } from './backup-files.ts'
@@ -40,6 +44,7 @@ interface RestoreOptions extends AdminCommandOptions {
   readonly path: string
   readonly acceptOld?: boolean
   readonly dryRun?: boolean
+  readonly watch?: boolean
   /** In seconds. */
   readonly timeout: number
 }
@@ -48,11 +53,16 @@ interface RestoreOptions extends AdminCommandOptions {
 type Source = () => Chunks
 
 const NODES_LISTED_MAX = 3
+/** Higher: a new cluster admits used-up keys for longer. */
+const WATCH_INTERVAL_MS = 1_000
+/** Processes that `--watch` remembers. Far more than run at a time. */
+const KNOWN_PROCESSES_MAX = 4_096
 /** File systems create it. */
 const FOLDER_OF_VOLUMES = 'lost+found'
 
 /** `weir restore`: merges a backup into a running cluster. */
 export async function restore(options: RestoreOptions, terminal: Terminal): Promise<ExitCode> {
+  if (options.watch) return watch(expandHome(options.path), options, terminal)
   if (options.path === STANDARD_STREAM)
     return restoreFrom('standard input', readTwice(process.stdin), options, terminal)
   const path = expandHome(options.path)
@@ -65,10 +75,52 @@ export async function restore(options: RestoreOptions, terminal: Terminal): Prom
 }
 
 /**
+ * Runs until it is stopped. If no process is left that it has seen, all nodes may have lost their counts. A backup
+ * of the new cluster then says what that lacks. Nothing else is restored, because a restore can undo a reset.
+ */
+async function watch(folder: string, options: RestoreOptions, terminal: Terminal): Promise<never> {
+  const hasBackups = () =>
+    readdir(folder).then(
+      (names) => names.some(isBackupName),
+      (cause) => Promise.reject(fileError(folder, 'cannot be read', cause)),
+    )
+  await hasBackups()
+  const known = new Set<string>()
+  /** From before the restore. After a failure, the cluster has a part, and seems to lack nothing. */
+  let fresh: BackupDescription | undefined
+  let lastError = ''
+  for (; ; await delay(WATCH_INTERVAL_MS)) {
+    try {
+      const { members, isRefused } = await fetchClusterStatus(options.admin, options)
+      const active = members.filter(({ state }) => state === 'active')
+      if (isRefused || !active.some(({ self }) => self)) continue
+      const processes = active.map(({ id, incarnation }) => `${id} ${incarnation}`)
+      if (!processes.some((one) => known.has(one)) && (await hasBackups())) {
+        const present = (fresh ??= await download(options, async () => undefined))
+        await restoreFolder(folder, options, terminal, (one) => !isSuperseded(one, present))
+        fresh = undefined
+      }
+      for (const one of processes) known.add(one)
+      for (const oldest of known) if (known.size > KNOWN_PROCESSES_MAX) known.delete(oldest)
+      lastError = ''
+    } catch (error) {
+      if (!(error instanceof CommandError) || error.exit === 'usage') throw error
+      if (error.message !== lastError) terminal.printError(`waiting: ${error.message}`)
+      lastError = error.message
+    }
+  }
+}
+
+/**
  * The newest backup may be that of an empty cluster, which has started after the loss. So this also restores
  * the last backup before each such start. The newest comes first, because it has the latest removals.
  */
-async function restoreFolder(folder: string, options: RestoreOptions, terminal: Terminal) {
+async function restoreFolder(
+  folder: string,
+  options: RestoreOptions,
+  terminal: Terminal,
+  isNeeded: (backup: BackupDescription) => boolean = () => true,
+) {
   const names = (await readdir(folder)).sort().reverse()
   for (const name of names.filter((one) => !isBackupName(one) && one !== FOLDER_OF_VOLUMES)) {
     terminal.printError(
@@ -99,9 +151,10 @@ async function restoreFolder(folder: string, options: RestoreOptions, terminal: 
       older += 1
       continue
     }
+    if (!isNeeded(found)) continue
     const result = await restoreFile(file, options, terminal).catch((error: unknown) => {
       // A foreign or old file must not keep the others from being restored.
-      if (!(error instanceof CommandError) || error.exit !== 'rejected') throw error
+      if (!(error instanceof CommandError) || !isRefusedBackup(error)) throw error
       terminal.printError(...`weir: ${file}: ${error.message}`.split('\n'))
       return error.exit
     })
@@ -110,6 +163,10 @@ async function restoreFolder(folder: string, options: RestoreOptions, terminal: 
   if (older > 0)
     terminal.printError(`skipped ${countText(older, 'backup')} whose cluster has a later one`)
   return exit
+}
+
+function isRefusedBackup({ cause }: CommandError): boolean {
+  return isObject(cause) && cause.code === 'invalid_backup'
 }
 
 async function restoreFile(path: string, options: RestoreOptions, terminal: Terminal) {
