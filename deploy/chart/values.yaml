@@ -138,18 +138,23 @@ persistence:
   size: 64Mi
   storageClass: ""
 
-# A CronJob saves the counts of slow limits and the limits that were set at run time. Without it, sidecars and
-# the DaemonSet lose them when all pods stop: docs/operation/backups.md. Watch for failed Jobs, for example
+# Sidecars and the DaemonSet lose all counts when all pods stop, as in a scale to zero. So if a limit lasts a day
+# or longer, they need `backups.enabled`, or this.
+acceptQuotaLoss: false
+
+# A CronJob saves the counts of slow limits and the limits that were set at run time. A small Deployment restores
+# them when nodes start after all had stopped: docs/operation/backups.md. Watch for failed Jobs, for example
 # with `kube_cronjob_status_last_successful_time` of kube-state-metrics.
 backups:
   enabled: false
+  # The usage since the last backup is lost with the pods.
   schedule: "17 * * * *"
   # Files to keep. The last one of a lost cluster stays, too, until it is restored.
   keep: 48
   # Your PersistentVolumeClaim for the files, which outlasts the release. A file needs about 15 bytes for each key.
   claimName: ""
   # A Secret with `admin.token`. Nodes open their admin listener to the Jobs, which send the first access token
-  # of the file. To restore, it must not be read-only. Without `tls.secretName`, the access token and the backup
+  # of the file. It must not be read-only. Without `tls.secretName`, the access token and the backup
   # travel unencrypted.
   tokenSecretName: ""
 

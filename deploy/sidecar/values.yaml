@@ -32,4 +32,5 @@ weir:
     WEIR_KEYS_MAX: 100000
   # Give your rules as `weir.rules` in a file of your own, or with --set-file weir.rules=rules.yaml.
   # Do not write them here if another file may have rules, too: Helm merges the two.
+  # A quota, such as 1000/month, needs `backups` or `acceptQuotaLoss`: docs/operation/backups.md#in-kubernetes.
   # Without rules, those of templates/_rules.tpl apply.

@@ -3,9 +3,8 @@ import { parse } from 'yaml'
 import { accessToOwnNode } from '../../src/cli/own-node.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { example } from '../support/manual/page-examples.ts'
-import { renderApplication } from './application-chart.ts'
+import { renderApplication, renderExample } from './application-chart.ts'
 import { CHART, HELM_MS_MAX, helm, missingHelm, podVariables, RenderedChart } from './chart.ts'
-import { renderNotes } from './chart-notes.ts'
 
 let missing: string | undefined
 beforeAll(() => {
@@ -108,7 +107,7 @@ test.each([
   expect(() => new RenderedChart([BACKUPS, setting])).toThrow(message)
 })
 
-const rulesWith = (rate: string) => {
+const rulesWith = (rate: string | object) => {
   return `rules=${JSON.stringify({ version: 1, rules: [{ name: 'a', limits: [{ rate }] }] })}`
 }
 const TEXT_RULES = 'rules:\n  - { name: a, limits: [{ rate: 5/s }] } # not rate: 5/month\n'
@@ -119,19 +118,45 @@ test.each([
   [[DAEMONSET, rulesWith('1000/24h')], true],
   [[DAEMONSET, `rules=${JSON.stringify(TEXT_RULES.replace('5/s', '"5/day"'))}`], true],
   [['mode="sidecar"', 'sidecar.applicationPorts=[]', rulesWith('5/7d')], true],
+  [[DAEMONSET, rulesWith('1000/1440m')], true],
+  [[DAEMONSET, rulesWith({ count: 5, periodMs: 30 * 86_400_000 })], true],
+  [[DAEMONSET, rulesWith({ count: 5, periodMs: 1_000 })], false],
+  [[DAEMONSET, rulesWith('0/month')], false],
+  [[DAEMONSET, rulesWith('1000/month'), 'acceptQuotaLoss=true'], false],
   [[DAEMONSET, rulesWith('1000/h')], false],
   [[DAEMONSET, `rules=${JSON.stringify(TEXT_RULES)}`], false],
   [[DAEMONSET, rulesWith('1000/month'), BACKUPS], false],
   [[rulesWith('1000/month')], false],
-])('the notes for %j warn of lost quotas: %s', (settings, warns) => {
-  const notes = renderNotes(settings)
-  expect(notes.includes('neither volumes nor backups')).toBe(warns)
-  // The notes of sidecars are pasted into a manifest.
-  expect(() => parse(notes)).not.toThrow()
+])('%j needs a choice about lost quotas: %s', (settings, needsChoice) => {
+  const render = expect(() => new RenderedChart(settings))
+  if (needsChoice) render.toThrow('Set `backups.enabled: true`')
+  else render.not.toThrow()
 })
 
-test('the notes have the command that restores, and Helm finds nothing to improve', () => {
-  expect(renderNotes([BACKUPS])).toContain('create job weir-restore --from=cronjob/weir-restore')
+test('the example names the two choices as its own values have them', () => {
+  const rules = 'rules: { version: 1, rules: [{ name: a, limits: [{ rate: 9/month }] }] }'
+  expect(() => renderExample(`weir: { ${rules} }`)).toThrow(
+    /9\/month is a quota.*`weir.backups.enabled: true`.*`weir.acceptQuotaLoss: true`/,
+  )
+  expect(renderExample(`weir: { ${rules}, acceptQuotaLoss: true }`).text).toContain('9/month')
+})
+
+test('the restorer reaches pods that start, and the Jobs run beside its volume', () => {
+  const chart = new RenderedChart([DAEMONSET, BACKUPS])
+  const { metadata, spec: pod } = chart.get('Deployment', 'weir-restorer').spec.template
+  const [{ args, env }] = pod.containers
+  expect(args).toEqual(['restore', '/backups', '--watch'])
+  const own = accessToOwnNode('admin', undefined, {}, podVariables(env, '10.0.0.9'))
+  expect(own?.address).toBe('http://weir-starting:9090')
+  expect(chart.get('Service', 'weir-starting').spec.publishNotReadyAddresses).toBe(true)
+  expect(metadata.labels).toMatchObject({ 'weir-backups': 'weir' })
+  expect(pod.affinity).not.toHaveProperty('podAffinity')
+  const { podAffinity } = jobOf(chart, 'weir-backup').pod.affinity
+  const [{ labelSelector }] = podAffinity.requiredDuringSchedulingIgnoredDuringExecution
+  expect(metadata.labels).toMatchObject(labelSelector.matchLabels)
+})
+
+test('Helm finds nothing to improve', () => {
   const { status, stdout } = helm('lint', '--strict', CHART, '--set-json', BACKUPS)
   expect(status, stdout).toBe(0)
 })

@@ -52,6 +52,12 @@
 {{- fail "backups.tokenSecretName: name a Secret with `admin.token`, because backups open the admin listener to their Jobs" }}
 {{- end }}
 {{- end }}
+{{- if not (or (eq .Values.mode "cluster") (.Values.backups).enabled .Values.acceptQuotaLoss) }}
+{{- with include "weir.firstQuota" . }}
+{{- $prefix := ternary "" (printf "%s." $.Chart.Name) $.Chart.IsRoot }}
+{{- fail (printf "rules: %s is a quota, and these pods have no lasting volumes. If all of them stop, as in a scale to zero, each key gets its full quota again. Set `%sbackups.enabled: true` (docs/operation/backups.md#in-kubernetes), or `%sacceptQuotaLoss: true`" . $prefix $prefix) }}
+{{- end }}
+{{- end }}
 {{- if and (eq .Values.mode "cluster") (not .Values.replicas) (not .Values.autoscaling.enabled) }}
 {{- fail "replicas: set a number, or autoscaling.enabled" }}
 {{- end }}

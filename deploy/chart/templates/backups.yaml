@@ -11,6 +11,37 @@ spec:
   selector: { {{ include "weir.selector" . }} }
   ports: [{ name: admin, port: 9090 }]
 ---
+# It also leads to pods that are not ready, so that the counts can be back before the first request.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-starting
+  {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  publishNotReadyAddresses: true
+  selector: { {{ include "weir.selector" . }} }
+  ports: [{ name: admin, port: 9090 }]
+---
+# Restores the last backup when nodes start after all had stopped.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-restorer
+  {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  replicas: 1
+  # Only one machine at a time may be able to mount the volume.
+  strategy: { type: Recreate }
+  selector: { matchLabels: { weir-restorer: {{ $name }} } }
+  {{- $pod := include "weir.backupsPod" (list . (list "restore" "/backups" "--watch")) | fromYaml }}
+  {{- $_ := set $pod.metadata.labels "weir-restorer" $name }}
+  {{- $_ = set $pod.spec "restartPolicy" "Always" }}
+  {{- $_ = set $pod.spec "terminationGracePeriodSeconds" 5 }}
+  {{- $_ = unset $pod.spec.affinity "podAffinity" }}
+  {{- $_ = set (first (first $pod.spec.containers).env) "value" (printf "%s-starting:9090" $name) }}
+  template: {{- toYaml $pod | nindent 4 }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -69,7 +100,10 @@ metadata:
     {{- include "weir.hookLabels" . | nindent 4 }}
   annotations: {{- include "weir.hookAnnotations" . | nindent 4 }}
 spec:
-  {{- include "weir.hookPod" . | nindent 2 }}
+  {{- $pod := include "weir.hookPod" . | fromYaml }}
+  {{- /* The restorer has the volume, which may not be mounted on a second machine. */}}
+  {{- $beside := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (dict "weir-restorer" $name)) }}
+  {{- merge $pod (dict "affinity" (dict "podAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $beside)))) | toYaml | nindent 2 }}
   containers:
     - args: {{ toJson $args }}
       {{- include "weir.hookContainer" . | nindent 6 }}
@@ -96,9 +130,19 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- /* Not empty if the rules have a limit of a day or longer. Comments do not count. */}}
-{{- define "weir.hasLongLimits" -}}
+{{- /* The first limit of the rules that lasts a day or longer, or nothing. Comments do not count. */}}
+{{- define "weir.firstQuota" -}}
 {{- $rules := regexReplaceAll "(?m)(^|\\s)#.*$" (include "weir.rules" .) "" }}
-{{- $period := "([0-9]*d|day|week|month|year|(2[4-9]|[3-9][0-9]|[0-9]{3,})h)" }}
-{{- if regexMatch (printf "rate[\"']?\\s*:\\s*[\"']?[1-9][0-9]*/%s\\b" $period) $rules }}true{{ end }}
+{{- $unitMs := dict "ms" 1 "s" 1000 "m" 60000 "h" 3600000 "d" 86400000 }}
+{{- $quotas := regexFindAll "\\b[1-9][0-9]*/(day|week|month|year)\\b" $rules -1 }}
+{{- range regexFindAll "\\b[1-9][0-9]*/[0-9]*(ms|s|m|h|d)\\b" $rules -1 }}
+{{- $period := splitList "/" . | last }}
+{{- $ms := mulf (regexFind "[0-9]+" $period | default 1) (get $unitMs (regexFind "[a-z]+" $period)) }}
+{{- if ge $ms 86400000.0 }}{{ $quotas = append $quotas . }}{{ end }}
+{{- end }}
+{{- /* Helm writes large numbers with an exponent. */}}
+{{- range regexFindAll "periodMs[\"']?\\s*:\\s*[0-9][0-9.e+]*" $rules -1 }}
+{{- if ge (regexFind "[0-9].*" . | float64) 86400000.0 }}{{ $quotas = append $quotas . }}{{ end }}
+{{- end }}
+{{- first $quotas | default "" }}
 {{- end }}

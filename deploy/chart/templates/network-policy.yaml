@@ -14,7 +14,7 @@ spec:
     - ports: [{ port: 4001 }, { port: 15008 }]
       from: [{ podSelector: { matchLabels: { {{ include "weir.selector" . }} } } }]
     {{- if (.Values.backups).enabled }}
-    # Only the Jobs of backups reach the admin listener.
+    # Only the pods that write and restore backups reach the admin listener.
     - ports: [{ port: 9090 }, { port: 15008 }]
       from: [{ podSelector: { matchLabels: { weir-backups: {{ include "weir.name" . }} } } }]
     {{- end }}

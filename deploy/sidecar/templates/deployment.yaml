@@ -1,4 +1,4 @@
-{{- range list "backups" "rules" "sidecar" }}
+{{- range list "acceptQuotaLoss" "backups" "rules" "sidecar" }}
 {{- if hasKey $.Values . }}
 {{- fail (printf "`%s` is a setting of Weir's chart, and has no effect here. Write `weir.%s`" . .) }}
 {{- end }}

@@ -56,7 +56,7 @@ export class Api {
     ]
     const values = {
       image: 'api:local',
-      weir: { sidecar, rules: { version: 1, rules } },
+      weir: { sidecar, acceptQuotaLoss: true, rules: { version: 1, rules } },
     }
     const items = renderExample(stringify(values)).manifests
     const list = JSON.stringify({ kind: 'List', apiVersion: 'v1', items })

@@ -309,7 +309,7 @@ describeBeforeRelease('backups', LONG, () => {
     { mode: 'sidecar', workload: 'deployment/shop', selector: 'weir=weir' },
     { mode: 'cluster', workload: 'statefulset/weir', selector: 'app=weir' },
   ])(
-    'the Jobs bring back usage and limits after all pods and their data are lost, in mode $mode',
+    'backups bring back usage and limits after all pods and their data are lost, in mode $mode',
     async ({ mode, workload, selector }, context) => {
       const release = await Release.prepare(cluster, context)
       const values = await prepareBackups(release)
@@ -327,25 +327,18 @@ describeBeforeRelease('backups', LONG, () => {
       await backUpOnSchedule(release)
 
       await release.loseNodes(workload, selector)
-      expect(await use(30)).toMatchObject({ limit: 1_000, remaining: 970 })
-      // As many backups as `keep` must not remove the last one of the lost cluster.
-      for (const job of ['first', 'second']) {
-        await release.kubectl('create', 'job', job, '--from=cronjob/weir-backup')
-        await release.completed(job)
-      }
+      const restored = { limit: 5_000, remaining: 4_370 }
+      await use(30)
+      await expect.poll(() => use(0), SLOWLY).toMatchObject(restored)
 
+      // A restore by hand counts nothing twice.
       const restore = example(PAGE, '', 'job/weir-restore')
-      for (const round of ['the first restore', 'a repeated restore']) {
-        await release.shell(lineOf(restore, 'kubectl create'))
-        // `kubectl logs` fails until the container has started.
-        await release.shell(lineOf(restore, 'kubectl wait'))
-        const output = await release.shell(lineOf(restore, 'kubectl logs'))
-        await release.shell(lineOf(restore, 'kubectl delete'))
-        expect(await use(0), `${round}: ${output}`).toMatchObject({
-          limit: 5_000,
-          remaining: 4_370,
-        })
-      }
+      await release.shell(lineOf(restore, 'kubectl create'))
+      // `kubectl logs` fails until the container has started.
+      await release.shell(lineOf(restore, 'kubectl wait'))
+      const output = await release.shell(lineOf(restore, 'kubectl logs'))
+      await release.shell(lineOf(restore, 'kubectl delete'))
+      expect(await use(0), output).toMatchObject(restored)
     },
   )
 })

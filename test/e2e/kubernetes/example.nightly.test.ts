@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, type TestContext, test } from 'vitest'
@@ -38,12 +39,16 @@ beforeEach(({ skip }) => {
 function valuesWith(resources = weir.resources): object {
   const perUser = { name: 'per-user', limits: [{ rate: '100/m' }], overshoot: '25%' }
   const rules = { version: 1, rules: [perUser, ...parse(RULES).rules.rules] }
-  return { ...application, weir: { ...weir, rules, resources } }
+  return { ...application, weir: { ...weir, rules, resources, acceptQuotaLoss: true } }
 }
 
 /** Follows the manual. */
-async function deploy(context: TestContext, values = valuesWith()): Promise<Release> {
-  const release = await Release.prepare(cluster, context)
+async function deploy(
+  context: TestContext,
+  values = valuesWith(),
+  prepared?: Release,
+): Promise<Release> {
+  const release = prepared ?? (await Release.prepare(cluster, context))
   const folder = mkdtempSync(join(cluster.folder, 'example-'))
   copyExample(folder)
   writeFileSync(join(folder, 'values.yaml'), stringify(values))
@@ -133,6 +138,36 @@ test(
     expect(failures).toEqual([])
   },
 )
+
+const QUOTA = { version: 1, rules: [{ name: 'api', limits: [{ rate: '1000/month' }] }] }
+
+async function remainingAt({ url }: Pod, cost = 0): Promise<unknown> {
+  const body = JSON.stringify({ rule: 'api', key: 'acme', cost })
+  const [reply] = await send(cluster.machines[0], [{ ...checkOf(url, '', ''), body }])
+  return reply?.status === 200 ? JSON.parse(reply.body).remaining : reply
+}
+
+test('with backups, quotas are back after a scale to zero', LONG, async (context) => {
+  const release = await Release.prepare(cluster, context)
+  const { backups } = parse(example('docs/operation/backups.md', 'yaml', 'claimName'))
+  const token = `--from-literal=admin.token=${randomBytes(32).toString('hex')}`
+  await release.kubectl('create', 'secret', 'generic', backups.tokenSecretName, token)
+  const metadata = { name: backups.claimName }
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '64Mi' } } }
+  await release.apply(
+    JSON.stringify({ kind: 'PersistentVolumeClaim', apiVersion: 'v1', metadata, spec }),
+  )
+  await deploy(context, { ...application, weir: { ...weir, rules: QUOTA, backups } }, release)
+  const [before] = await settled(release, 3)
+  expect(await remainingAt(before, 900)).toBe(100)
+  await release.kubectl('create', 'job', 'hourly', '--from=cronjob/shop-weir-backup')
+  await release.completed('hourly')
+
+  await release.loseNodes('deployment/shop', 'app=shop')
+  const [after] = await settled(release, 3)
+  await context.annotate(`left when the pods are ready: ${await remainingAt(after)}`)
+  await expect.poll(() => remainingAt(after), SLOWLY).toBe(100)
+})
 
 if (runsAllCases()) {
   test(

@@ -14,6 +14,7 @@ export const SLOWLY = { timeout: 120_000, interval: 2_000 }
 
 /** `slow` admits five checks of a key during a test. */
 export const RULES = `
+acceptQuotaLoss: true
 rules:
   version: 1
   rules:
