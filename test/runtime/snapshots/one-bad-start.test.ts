@@ -91,7 +91,7 @@ test.each(['text', 'hash'] as const)(
   async (limitKeys) => {
     const { run, withKey } = dataDirectory({ limitKeys })
     await run((node) => use(900)(node).then(() => block(['bob'])(node)), withKey('a'))
-    for (const digit of 'bbc') await run(use(1), withKey(digit))
+    for (const digit of 'bbc') await run(use(1, ['eve']), withKey(digit))
     for (let start = 0; start < 2; start++) {
       expect(await run(remaining(), withKey('a'))).toEqual([100])
       expect(await run(blocked(['bob']), withKey('a'))).toBe(1)
