@@ -115,7 +115,9 @@ export interface TokenRate {
  * intervals (2.5 in a large cluster) until a fallback treats silent peers as unreachable, and N members:
  *
  *     share, closed   (1 - 1/N)·(B + R·t) + unreached·R·s    admitted before it is noticed
- *     open, fair      unreached·(B + R·T)                    at worst, each unreached member is alone
+ *     open, fair      unreached·(B + R·T)                    the whole limit for each further side
+ *
+ * A node cannot see how many sides the unreached members form. So it counts each as a side of its own.
  */
 export function overshootBound(
   policy: PartitionPolicy,

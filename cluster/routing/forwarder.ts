@@ -6,7 +6,7 @@ import type { Random } from '../random.ts'
 import type { Regions } from '../regions/regions.ts'
 import { REGION_WAIT_MS } from '../regions/resource-limits.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
-import { Load } from '../scheduler/load.ts'
+import { LATE_NODE_MS, Load } from '../scheduler/load.ts'
 import { HOPS_MAX } from '../wire/resource-limits.ts'
 import { AbandonedChecks } from './abandoned-checks.ts'
 import { childSpan } from './child-span.ts'
@@ -129,6 +129,8 @@ export class Forwarder {
   nextHedgeMs = Number.POSITIVE_INFINITY
   /** In a large cluster, each peer answers too few checks for its latencies to be recent. */
   isInLargeCluster = false
+  /** When a peer has last answered a check after `forwardTimeoutMs`. */
+  #lateReplyMs = Number.NEGATIVE_INFINITY
 
   /**
    * `incarnation` determines the first id of a check. Decisions for an earlier process of this node
@@ -273,6 +275,8 @@ export class Forwarder {
   callRoll(candidatesOf: Candidates, nowMs: number): void {
     this.#pending.forEach((pending) => {
       if (nowMs < pending.rollCallMs) return
+      pending.rollCallMs = Number.POSITIVE_INFINITY
+      if (this.#isOverloaded(nowMs)) return
       const { check, target, isRelayed } = pending
       const roundMs = this.#roundMs(pending)
       // After a stall of this node, the peers still need their time.
@@ -282,8 +286,13 @@ export class Forwarder {
       const count = ROLL_CALL_ROUNDS[pending.rounds++] as number
       const isDone =
         this.rollCall.call(candidates, count, untilMs, nowMs) || candidates.length <= count
-      pending.rollCallMs = isDone ? Number.POSITIVE_INFINITY : nowMs + roundMs
+      if (!isDone) pending.rollCallMs = nowMs + roundMs
     })
+  }
+
+  /** This node is late, and so were its peers. Their silence then is no split, and questions add to their work. */
+  #isOverloaded(nowMs: number): boolean {
+    return nowMs - this.#lateReplyMs < LATE_NODE_MS && this.#load.isLate(nowMs)
   }
 
   /** A roll call takes the last `forwardTimeoutMs` before the next attempt, or all the time until then. */
@@ -369,13 +378,16 @@ export class Forwarder {
       this.#pending.take(id)
       if (this.#pending.size === 0) this.nextHedgeMs = Number.POSITIVE_INFINITY
       const durationMs = nowMs - pending.sentMs
-      if (!pending.isRelayed && !pending.check.undoesOwnCheck) latencies.record(durationMs)
+      if (!pending.isRelayed && !pending.check.undoesOwnCheck) {
+        latencies.record(durationMs)
+        if (pending.isSenderLate && durationMs > this.#timeoutMs(from, nowMs)) this.#lateReplyMs = nowMs
+      }
       if (isAwaited(pending.check)) {
         this.#emitResult(from, 'answered', durationMs, pending.trace)
         return verdict === 'expired' ? this.#onExpired(pending, nowMs) : pending.check
       }
       this.#abandoned.add(id, pending, nowMs)
-    }
+    } else this.#lateReplyMs = nowMs
     this.#emitResult(from, 'late', 0, pending?.trace)
     if (verdict === 'allowed') this.#undo(id, from, nowMs)
     return undefined

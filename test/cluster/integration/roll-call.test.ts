@@ -92,6 +92,19 @@ describe('the roll', () => {
     expect(asked).toEqual(order.slice(1, 1 + ROLL_CALL_ROUNDS[0]))
   })
 
+  it('is not called by a late node whose peers have answered late', () => {
+    const { cluster, key, order } = largeCluster()
+    const last = order.slice(-1)
+    cluster.stop(n1)
+    cluster.check(last[0] as NodeId, { key, cost: 0 })
+    cluster.resume(n1).catchUp()
+    makeLate(cluster)
+    const asked = recordQuestions(cluster)
+    for (const id of order.slice(0, -1)) cluster.stop(id)
+    flood(cluster, last, key)
+    expect(asked).toEqual([])
+  })
+
   it('reaches each peer once in an interval, however many checks wait', () => {
     const { cluster, key, order } = largeCluster()
     const last = order.at(-1) as NodeId
