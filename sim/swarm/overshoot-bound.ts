@@ -6,6 +6,7 @@ import type { LimitPolicy, Rule } from '../../src/core/limiter/policy.ts'
 import { drainedInLease } from '../checkers/limits/lease-limits.ts'
 import {
   ALLOTMENT_LIFE_MS,
+  NOTICED_INTERVALS,
   ruleOvershoot,
   splitOvershoot,
 } from '../checkers/model/documented-bounds.ts'
@@ -238,6 +239,8 @@ function limitsOfKey(
 const RECOVERY_GRACE_MS = 8_000
 /** A targeted crash waits for the next gossip before it kills the node. */
 const TARGETED_CRASH_DELAY_MS = GOSSIP_INTERVAL_MS * (1 + GOSSIP_JITTER)
+/** The `hedgeMsMin` of a client that waits 250 ms, which is what the roll call needs. */
+const ROLL_CALL_HEDGE_MS = 115
 /** As in `Simulation`. */
 const DELAY_MS_MAX = 2
 /** Events with a lower probability are ignored. */
@@ -431,9 +434,12 @@ class FaultCost {
           : this.#splitTokens(window, [1, 1])
       }
       case 'split':
-        return this.#splitTokens(
-          window,
-          fault.sides.map((side) => side.length),
+        return Math.min(
+          this.#splitTokens(
+            window,
+            fault.sides.map((side) => side.length),
+          ),
+          this.#sidesTokens(window, windows, fault.sides),
         )
       case 'byzantine':
         return fault.lie === 'inflate' ? 0 : this.#splitTokens(window, [1, 1])
@@ -444,6 +450,29 @@ class FaultCost {
       case 'reload':
         return 0
     }
+  }
+
+  /**
+   * With the roll call, a side has at most two deciders, whatever its size. So under `open` and `fair`, a
+   * split costs the limit once for each further side. Infinite if another fault or a client's timeout may prevent that.
+   */
+  #sidesTokens(
+    window: FaultWindow,
+    windows: readonly FaultWindow[],
+    sides: readonly (readonly NodeId[])[],
+  ): number {
+    const { onPartition, regions } = this.#rule
+    const hasWholeLimit = (onPartition === 'open' || onPartition === 'fair') && !regions
+    const isPlain =
+      sides.flat().length === this.#experiment.nodes &&
+      this.#demand.hedgeMsMin >= ROLL_CALL_HEDGE_MS &&
+      !windows.some((other) => other !== window && overlaps(window, other, RECOVERY_GRACE_MS))
+    if (!hasWholeLimit || !isPlain || !isDraining(this.#policy)) return Number.POSITIVE_INFINITY
+    const { gossipIntervalMs = GOSSIP_INTERVAL_MS } = this.#experiment
+    const ofDecider = this.#burst + this.#unreplicatedTokens
+    const ofSecond = ofDecider + this.#fairTokens(NOTICED_INTERVALS * gossipIntervalMs)
+    const ofSide = Math.ceil(this.#burst + this.#perMs * (window.untilMs - window.fromMs))
+    return (sides.length - 1) * (ofSide + ofSecond) + ofDecider + 2 * this.#clockSkewTokens
   }
 
   #splitTokens(window: FaultWindow, sides: readonly number[]): number {

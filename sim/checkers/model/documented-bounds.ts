@@ -17,7 +17,7 @@ interface Split {
 }
 
 /** t and s, in gossip intervals. */
-const NOTICED_INTERVALS = 4
+export const NOTICED_INTERVALS = 4
 const SILENT_INTERVALS = 1.5
 /** L. */
 export const ALLOTMENT_LIFE_MS = 6_000

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import { type Experiment, keyHashHexOf, preferenceListOf } from '../../../sim/engine/experiment.ts'
+import {
+  type Experiment,
+  keyHashHexOf,
+  nodesOf,
+  preferenceListOf,
+} from '../../../sim/engine/experiment.ts'
 import type { Fault } from '../../../sim/engine/faults/fault.ts'
 import { demoRule, flood, splitFor, steady } from '../../../sim/scenarios/scenario.ts'
 import { overshootBoundOf } from '../../../sim/swarm/overshoot-bound.ts'
@@ -103,6 +108,19 @@ describe('the bound of an experiment', () => {
     const longer = bound(split(15_000), open) - bound(split(10_000), open)
     expect(longer).toBe(3 * 100 * 5)
     expect(bound(split(15_000))).toBe(bound(split(10_000)))
+  })
+
+  test('counts the sides of a split and not their nodes, unless clients leave no time for the roll call', () => {
+    const ofHalves = (nodes: number, timeoutMs: number) => {
+      const all = nodesOf({ nodes })
+      return bound(splitFor([all.slice(0, nodes / 2), all.slice(nodes / 2)], 5_000, 5_000), {
+        nodes,
+        rules: [{ ...rule, onPartition: 'open' }],
+        workload: [{ ...flood(0, 20_000), timeoutMs }],
+      })
+    }
+    expect(ofHalves(40, 250)).toBe(ofHalves(6, 250))
+    expect(ofHalves(40, 20)).toBeGreaterThan(2 * ofHalves(6, 20))
   })
 })
 
