@@ -4,7 +4,8 @@ import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { getPriority } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { freePort } from '../../../bench/harness/program.ts'
 import { startWeir, WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
 import { EXIT_CODES } from '../../../src/base/terminal/exit-code.ts'
 import type {
@@ -311,6 +312,37 @@ test('a worker that is stuck is killed in the end, and the one after it leaves i
     expect.objectContaining({ event: 'stop_timeout', worker: 'w-1' }),
   )
   expect(timeOf(running, 'w-2', 'stopped')).toBeDefined()
+})
+
+/** Lets a script stand in for systemd. The result says whether the service has reported its start. */
+function watchStartReport(): () => boolean {
+  const reported = join(folder, 'reported')
+  writeFileSync(join(folder, 'systemd-notify'), `#!/bin/sh\ntouch ${reported}\n`, { mode: 0o755 })
+  vi.stubEnv('PATH', `${folder}:${process.env.PATH}`)
+  vi.stubEnv('NOTIFY_SOCKET', join(folder, 'notify'))
+  onTestFinished(() => void vi.unstubAllEnvs())
+  return () => existsSync(reported)
+}
+
+test('systemd learns of the start when all workers have joined, even if the wait is long', async () => {
+  const isReported = watchStartReport()
+  const startMs = performance.now()
+  await start('--start-wait-ms', 'none')
+  await expect.poll(isReported).toBe(true)
+  expect(performance.now() - startMs).toBeLessThan(40_000)
+})
+
+test('with silent seeds, applications and systemd wait for 30 s, and the workers stay unready', async () => {
+  const isReported = watchStartReport()
+  const startMs = performance.now()
+  const { url } = await start('--seeds', `127.0.0.1:${await freePort()}`)
+  const hasStarted = async () => (await fetch(`${url}/startupz`)).ok
+
+  await within(2 * PATIENCE_MS, async () => isReported() || (await hasStarted()), 200)
+
+  expect(performance.now() - startMs).toBeGreaterThan(30_000)
+  await expect.poll(async () => isReported() && (await hasStarted())).toBe(true)
+  expect((await fetch(`${url}/readyz`)).status).toBe(503)
 })
 
 test('when the parent is killed no worker is left', async () => {
