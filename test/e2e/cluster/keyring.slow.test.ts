@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
@@ -13,13 +13,18 @@ import {
   Customers,
   eventsOf,
   expectRefused,
+  expectUsed,
   HASHED_LIMITS,
   hasNoLinks,
   keepSecret,
   QUOTA_RULES,
   STEPS,
+  saveSecretAs,
+  take,
   weir,
+  withCrlf,
 } from '../../support/processes/key-change.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
 import { clusterOf, keyOwnedBy, reachedMembers } from '../../support/processes/real-cluster.ts'
 import { endNode, type RealNode, stopProcess, within } from '../../support/processes/real-node.ts'
 import { clusterOfTest, emptyCluster } from '../../support/processes/test-clusters.ts'
@@ -111,3 +116,76 @@ if (runsAllCases()) {
     }
   })
 }
+
+test('copies of a key with other line ends form one cluster, and any of them changes its key', async () => {
+  const cluster = await emptyCluster(QUOTA_RULES)
+  const copies = [withCrlf, (text: string) => text.trimEnd(), (text: string) => `${text} \n`].map(
+    (convert, at) => saveSecretAs(cluster, `${at}.key`, convert),
+  )
+  const first = await cluster.launch('n0', [], copies[0])
+  await take(first, 'ada', 900)
+  await Promise.all([1, 2].map((at) => cluster.launch(`n${at}`, first.peer, copies[at])))
+  await expect.poll(() => cluster.settled(3)).toBeUndefined()
+  for (const node of cluster.live) await expectUsed(node, 'ada', 900)
+
+  const customers = await Customers.start(cluster.live)
+  for (const step of STEPS) {
+    await weir('keyring', step, cluster.secretFile)
+    for (const [, path] of copies) copyFileSync(cluster.secretFile, path)
+    await weir('keyring', 'wait', cluster.secretFile, '--admin', first.admin)
+  }
+  const late = await cluster.launch('late', first.peer)
+  await expect.poll(() => cluster.settled(4)).toBeUndefined()
+
+  await expectUsed(late, 'ada', 900)
+  await customers.expectExact()
+  expect(cluster.live.flatMap((node) => eventsOf(node, 'peer_incompatible'))).toEqual([])
+})
+
+test('stored counts apply with any copy of the key, also if a node without them has started first', async () => {
+  const cluster = await emptyCluster(QUOTA_RULES)
+  const data = cluster.dataFlags('n1')
+  const before = await cluster.launch('n1', [], [...data, ...saveSecretAs(cluster, 'a', withCrlf)])
+  await take(before, 'ada', 900)
+  await endNode(before, 'SIGTERM')
+  const empty = await cluster.launch('n2')
+  await take(empty, 'ada', 50)
+  await weir(
+    'limits',
+    'block',
+    '--rule',
+    'quota',
+    '--key',
+    'eve',
+    '--until',
+    '2h',
+    '--admin',
+    empty.admin,
+  )
+
+  await cluster.launch('n1', empty.peer, data)
+
+  await expect.poll(() => cluster.settled(2)).toBeUndefined()
+  for (const node of cluster.live) {
+    await expectUsed(node, 'ada', 950)
+    expect(await checkAt(node, { rule: 'quota', key: 'eve' })).toMatchObject({ allowed: false })
+  }
+})
+
+test('a backup is restored with another copy of the key, and adds to the usage since the loss', async () => {
+  const cluster = await clusterOfTest(1, QUOTA_RULES)
+  const backup = join(cluster.folder, 'weir.backup')
+  await take(cluster.named('n1'), 'ada', 900)
+  await weir('backup', backup, '--admin', cluster.named('n1').admin)
+  await endNode(cluster.named('n1'), 'SIGKILL')
+  const copy = saveSecretAs(cluster, 'copy.key', (text) => text.trimEnd())
+  const first = await cluster.launch('m1', [], copy)
+  const second = await cluster.launch('m2', first.peer, copy)
+  await cluster.settled(2)
+  await take(first, 'ada', 50)
+
+  await weir('restore', backup, '--admin', second.admin)
+
+  await expect.poll(() => cluster.settled(2)).toBeUndefined()
+  for (const node of cluster.live) await expectUsed(node, 'ada', 950)
+})

@@ -1,18 +1,33 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { setTimeout as delay } from 'node:timers/promises'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { freePorts } from '../../../bench/harness/program.ts'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
+import { REFUSED_AGAIN_MS } from '../../../cluster/libp2p/resource-limits.ts'
+import { REFUSAL_MS } from '../../../cluster/membership/refusals.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
-import { eventsOf } from '../../support/processes/key-change.ts'
-import { endNodes, type RealNode, within } from '../../support/processes/real-node.ts'
-import { temporaryCluster } from '../../support/processes/test-clusters.ts'
+import {
+  eventsOf,
+  expectUsed,
+  QUOTA_RULES,
+  take,
+  weir,
+} from '../../support/processes/key-change.ts'
+import { checkAt } from '../../support/processes/node-requests.ts'
+import { endNode, endNodes, type RealNode, within } from '../../support/processes/real-node.ts'
+import {
+  clusterOfTest,
+  emptyCluster,
+  temporaryCluster,
+} from '../../support/processes/test-clusters.ts'
 import { readMetric } from '../../support/telemetry/metric-values.ts'
 
 const RULES = `version: 1
@@ -76,4 +91,109 @@ test('refused workers stop at a signal', async () => {
     if (line.includes('"node_refused"')) parent.kill('SIGTERM')
   })
   expect(await once(parent, 'exit')).toEqual([0, null])
+})
+
+const NO_WAIT = ['--start-wait-ms', '0']
+
+function probesOf({ url }: RealNode): Promise<number[]> {
+  return Promise.all(
+    ['startupz', 'readyz'].map(async (path) => (await fetch(`${url}/${path}`)).status),
+  )
+}
+
+test('with a quota, no number of nodes with a wrong key passes its probes, and the old node goes on', async () => {
+  const own = await emptyCluster(QUOTA_RULES)
+  const hosts = Array(5).fill('127.0.0.1')
+  const addresses = (await freePorts(hosts)).map((port) => `127.0.0.1:${port}`)
+  const launch = (at: number, flags: readonly string[]) =>
+    own.launch(`n${at}`, addresses, ['--peer-listen', `${addresses[at]}`, ...NO_WAIT, ...flags])
+  const old = await own.launch('old', addresses.slice(1), [
+    '--peer-listen',
+    `${addresses[0]}`,
+    '--wait-for-seeds',
+    'false',
+  ])
+  await expect.poll(() => probesOf(old), { timeout: PATIENCE_MS }).toEqual([200, 200])
+
+  const wrong = await Promise.all([1, 2, 3].map((at) => launch(at, wrongKey)))
+
+  await within(PATIENCE_MS, async () => eventsOf(old, 'handshake_failed').length > 0)
+  for (
+    const endMs = performance.now() + REFUSED_AGAIN_MS + 2 * REFUSAL_MS;
+    performance.now() < endMs;
+    await delay(200)
+  ) {
+    expect((await Promise.all(wrong.map(probesOf))).flat()).not.toContain(200)
+    expect(await probesOf(old)).toEqual([200, 200])
+  }
+  for (const node of wrong) expect(eventsOf(node, 'start_problem').join()).toContain('"refused"')
+  const corrected = await launch(4, [])
+  await expect.poll(() => probesOf(corrected), { timeout: PATIENCE_MS }).toEqual([200, 200])
+  await endNodes([old, corrected], 'SIGKILL')
+  for (const node of wrong)
+    await expect.poll(() => probesOf(node), { timeout: PATIENCE_MS }).toEqual([200, 200])
+})
+
+const ADA = ['--rule', 'quota', '--key', 'ada']
+
+test('a node with a wrong key refuses changes, and what it has admitted counts after its restart', async () => {
+  const own = await clusterOfTest(1, QUOTA_RULES)
+  const member = own.named('n1')
+  await take(member, 'ada', 900)
+  const refused = await own.launch('k', member.peer, [...own.dataFlags('k'), ...wrongKey])
+
+  for (const change of [
+    ['limits', 'block', ...ADA, '--until', '2h'],
+    ['limits', 'grant', ...ADA, '--amount', '5', '--id', 'ticket'],
+    ['reset', ...ADA],
+  ]) {
+    const [exit, ...lines] = await outputOf(...change, '--admin', refused.admin)
+    expect(lines.join(), change.join()).toContain('other nodes refuse this node')
+    expect(exit).not.toBe('ok')
+  }
+  await take(refused, 'ada', 50)
+  await endNode(refused, 'SIGTERM')
+  await own.launch('k', member.peer, own.dataFlags('k'))
+
+  await own.settled(2)
+  for (const node of own.live) await expectUsed(node, 'ada', 950)
+})
+
+test('a node with a wrong key and no disk logs the usage that ends with it', async () => {
+  const refused = await cluster.launch('k3', seeds(), [...wrongKey, '--data-dir', 'none'])
+  await within(PATIENCE_MS, async () => eventsOf(refused, 'handshake_failed').length > 0)
+  await checkAt(refused, { rule: 'login', key: 'a' })
+
+  await endNode(refused, 'SIGTERM')
+
+  await expect.poll(() => eventsOf(refused, 'hand_over_incomplete').join()).toContain('is lost')
+})
+
+test('what a cluster admits during starts with a wrong key counts with the right one', async () => {
+  const own = await emptyCluster(QUOTA_RULES)
+  for (const key of [[], wrongKey, wrongKey]) {
+    const node = await own.launch('n1', [], [...own.dataFlags('n1'), ...key])
+    await take(node, 'ada', key === wrongKey ? 50 : 0)
+    await endNode(node, 'SIGTERM')
+  }
+
+  await expectUsed(await own.launch('n1', [], own.dataFlags('n1')), 'ada', 100)
+})
+
+test('a node without a disk keeps a block when its key is corrected', async () => {
+  const own = await emptyCluster(QUOTA_RULES)
+  const secretFile = join(own.folder, 'own.key')
+  const flags = [...NO_WAIT, '--secret-file', secretFile, '--data-dir', 'none']
+  const node = await own.launch('n1', [], flags)
+  await weir('limits', 'block', ...ADA, '--until', '2h', '--admin', node.admin)
+
+  copyFileSync(own.secretFile, secretFile)
+
+  const isReady = () =>
+    probesOf(node).then(
+      (all) => all[1] === 200,
+      () => false,
+    )
+  await within(PATIENCE_MS, isReady)
+  expect(await checkAt(node, { rule: 'quota', key: 'ada' })).toMatchObject({ allowed: false })
 })

@@ -1,4 +1,4 @@
-import { copyFileSync } from 'node:fs'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
@@ -137,6 +137,28 @@ export class Customers {
 export function keepSecret({ folder, secretFile }: RealCluster, name: string): string[] {
   copyFileSync(secretFile, join(folder, name))
   return ['--secret-file', join(folder, name)]
+}
+
+export const withCrlf = (text: string) => text.replaceAll('\n', '\r\n')
+
+/** Saves the secret file in another way, and returns the flags of a node with this copy. */
+export function saveSecretAs(
+  { folder, secretFile }: RealCluster,
+  name: string,
+  convert: (text: string) => string,
+): [flag: string, path: string] {
+  writeFileSync(join(folder, name), convert(readFileSync(secretFile, 'utf8')))
+  return ['--secret-file', join(folder, name)]
+}
+
+/** Takes tokens of `QUOTA_RULES`. */
+export async function take(node: RealNode, key: string, cost: number): Promise<void> {
+  expect(await checkAt(node, { rule: 'quota', key, cost })).toMatchObject({ allowed: true })
+}
+
+export async function expectUsed(node: RealNode, key: string, tokens: number): Promise<void> {
+  const read = async () => (await checkAt(node, { rule: 'quota', key, cost: 0 })).remaining
+  await expect.poll(read, { timeout: PATIENCE_MS, interval: 100 }).toBe(QUOTA - tokens)
 }
 
 /** Starts a node with these flags, which `member` must refuse. */

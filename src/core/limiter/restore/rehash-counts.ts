@@ -70,13 +70,3 @@ export function mergeCountsByText(
 function counterOf({ head }: KeyCounts): string {
   return ruleOfSharedTable(head.rule) ?? head.rule
 }
-
-/** Copies counts to a limiter with another `hashKey`. */
-export function rehashCounts(
-  from: Limiter,
-  to: RehashTarget,
-  texts: readonly string[],
-  nowMs: number,
-): void {
-  mergeCountsByText(to, listCountsByText(from, texts, PART_BOUNDS, nowMs), nowMs)
-}

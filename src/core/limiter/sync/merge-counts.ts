@@ -197,8 +197,7 @@ export class CountsMerger {
       const present = withoutFutureCounts(store, block, at, nowMs, this.#aheadMsMax)
       if (present !== undefined) {
         this.#result.future += 1
-        if (present.entries.slice(3).some(Boolean))
-          this.#mergeEntry(store, present, 0, numbers, nowMs)
+        if (present.entries.slice(3).some(Boolean)) this.#mergeEntry(store, present, 0, nowMs)
         return
       }
       const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
