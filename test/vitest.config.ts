@@ -134,11 +134,7 @@ export default defineConfig(({ mode }) => {
   const plugins = process.env.DIST_IS_FRESH === undefined ? [] : [compiledSources]
   // Projects do not inherit the mode.
   const env = { TEST_SUITE: mode }
-  const setupFiles = [
-    'test/support/address-space.ts',
-    'test/support/fixed-seed.ts',
-    'test/support/state-folder.ts',
-  ]
+  const setupFiles = ['test/support/fixed-seed.ts', 'test/support/state-folder.ts']
   const patient = {
     testTimeout: 3 * PATIENCE_MS,
     hookTimeout: 5 * PATIENCE_MS,

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from '../clients/python-package.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
@@ -33,7 +32,7 @@ test('the views of the page sell plans, and count only failed logins', async ({ 
   await installPython(folder, PACKAGE)
   const rules = parse(example('docs/tasks/plans.md', 'yaml'))
   rules.rules.push({ name: 'login', limits: [{ rate: '2/d' }] })
-  const url = await (await nodes.create({ ...SMALL_TABLES, rules })).listen('127.0.0.1:0')
+  const url = await (await nodes.create({ rules })).listen('127.0.0.1:0')
   const program = `
 import django, types
 from django.conf import settings

@@ -7,7 +7,6 @@ import { parse } from 'yaml'
 import { createClient } from '../../src/sdk/client/index.ts'
 import { rateLimit } from '../../src/sdk/middleware/express.ts'
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from '../clients/python-package.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { fetchJson } from '../support/http/json-requests.ts'
 import { listenLocally } from '../support/http/test-servers.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
@@ -29,7 +28,7 @@ function runWith(variables: Readonly<Record<string, unknown>>, code: string): Pr
 test('the middleware before another limiter compares the decisions of both', async () => {
   const page = 'docs/tasks/migration.md'
   const rules = parse(example(page, 'yaml', 'mode: shadow'))
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   const url = await node.listen('127.0.0.1:0')
   const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS })
   onTestFinished(() => client.close())
@@ -53,7 +52,7 @@ test('two rules give one verdict, and the real cost replaces the estimate', asyn
     { name: 'per-user', limits: [{ rate: '5/month' }] },
     { name: 'tokens', limits: [{ rate: '4100/month' }] },
   ]
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   const url = await node.listen('127.0.0.1:0')
   const client = createClient({ url, onFailure: 'closed', deadlineMs: PATIENCE_MS })
   onTestFinished(() => client.close())
@@ -75,7 +74,7 @@ test('two rules give one verdict, and the real cost replaces the estimate', asyn
 })
 
 test('a program waits until its node has found the others', async () => {
-  const options = { ...SMALL_TABLES, rules: [{ name: 'api', limits: [{ rate: '5/h' }] }] }
+  const options = { rules: [{ name: 'api', limits: [{ rate: '5/h' }] }] }
   const first = await nodes.create({ ...options, name: 'n1', cluster: {} })
   const cluster = { seeds: first.peerAddresses }
   const node = await nodes.create({ ...options, name: 'n2', cluster })
@@ -96,7 +95,7 @@ tiers: { free: { limits: [{ rate: 1/h }] }, pro: { limits: [{ rate: 2/d }] } }
 rules:
   - { name: api, tier: '{descriptor.plan}', tier_default: free }
   - { name: tokens, limits: [{ rate: 10000/month }] }`)
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   const url = await node.listen(`unix:${join(folder, 'weir.sock')}`)
   const page = 'docs/applications/python.md'
   const check = example(page, 'python', '.check(')

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from '../clients/python-package.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { Instance } from './instance.ts'
@@ -35,7 +34,7 @@ async function start(name: string, server: string, addition = '') {
   cpSync(join(import.meta.dirname, name), project, { recursive: true })
   appendFileSync(join(project, 'app.py'), addition)
   const rules = [{ name: 'api', limits: [{ rate: '2/d' }] }]
-  const url = await (await nodes.create({ ...SMALL_TABLES, rules })).listen('127.0.0.1:0')
+  const url = await (await nodes.create({ rules })).listen('127.0.0.1:0')
   const instance = new Instance([...pythonWith(folder), '-m', ...server.split(' ')], project, 0, [
     url,
   ])

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { PYTHON_PACKAGE } from '../clients/python-package.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -46,7 +45,7 @@ describe.for([
 
   async function runLimiters(rule: object, large: string) {
     const rules = { version: 1, rules: [rule] } as never
-    const url = await (await nodes.create({ ...SMALL_TABLES, rules })).listen('127.0.0.1:0')
+    const url = await (await nodes.create({ rules })).listen('127.0.0.1:0')
     const uri = `${url.replace('http', 'weir')}?deadline_ms=${PATIENCE_MS}`
     const script = join(import.meta.dirname, 'python/limiters.py')
     const { stdout, stderr } = await promisify(execFile)(python, [script, uri, large])

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { runIn } from '../applications/install.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { installPython, noPython, PYTHON_PACKAGE, pythonWith } from './python-package.ts'
@@ -19,7 +18,7 @@ test('each framework of Python passes the scenarios of the middleware', async ({
   const { rules } = JSON.parse(readFileSync(file, 'utf8'))
   const permits = { algorithm: 'concurrency', count: 3, expires: '1h' }
   rules.rules.push({ name: 'five-and-permits', limits: [{ rate: '5/d' }, permits] })
-  const url = await (await nodes.create({ ...SMALL_TABLES, rules })).listen('127.0.0.1:0')
+  const url = await (await nodes.create({ rules })).listen('127.0.0.1:0')
   const output = await runIn(PYTHON_PACKAGE, [
     ...['env', `WEIR_TEST_URL=${url}`, ...pythonWith(folder), '-B', '-m', 'pytest'],
     ...['--quiet', '-p', 'no:cacheprovider', 'tests/test_scenarios.py'],

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { WeirNode } from '../../src/compose/weir-node.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { createNode, type NodeOptions } from './frozen.ts'
 import { RELEASES, RELEASES_WITH_RESERVATIONS, rulesFileOf, samplesOf } from './samples.ts'
 import {
@@ -37,7 +36,6 @@ async function start(
 ): Promise<WeirNode> {
   const rules = rulesFileOf(release)
   const node = await createNode({
-    ...SMALL_TABLES,
     rules,
     clock: { nowMs: () => NOW_MS },
     ...options,

@@ -1,7 +1,6 @@
 import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
 import { createNode, type WeirNode } from './frozen.ts'
@@ -29,7 +28,6 @@ const KEYS = [
 
 async function start(folder: string): Promise<WeirNode> {
   const node = await createNode({
-    ...SMALL_TABLES,
     rules: rulesFileOf(RELEASE, 'local-rules.yaml'),
     snapshotFile: join(folder, 'local-snapshot.bin'),
     limitsFile: join(folder, 'local-limits.log'),

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
 import { bookOf, createNode, type NodeOptions, offersOf } from './frozen.ts'
@@ -52,7 +51,7 @@ function loadedOf(release: string): readonly object[] {
 
 function start(release: string, options: Omit<NodeOptions, 'rules' | 'clock'>): Promise<WeirNode> {
   const rules = rulesFileOf(release)
-  return createNode({ ...SMALL_TABLES, rules, clock: { nowMs: () => NOW_MS }, ...options })
+  return createNode({ rules, clock: { nowMs: () => NOW_MS }, ...options })
 }
 
 /** The hash of the key `alice` under one of the three salts. */

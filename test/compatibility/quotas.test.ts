@@ -1,7 +1,6 @@
 import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
 import { createNode, type WeirNode } from './frozen.ts'
@@ -26,7 +25,6 @@ describe.each(releasesSince('0.6.0'))('release %s:', (release) => {
       return join(folder, name)
     }
     const node = await createNode({
-      ...SMALL_TABLES,
       rules: [{ name: rule, limits: [{ rate: '1000/month', timezone: 'Europe/Berlin' }] }],
       clock: { nowMs: () => FIRST_MS + hours * HOUR_MS },
       ...(source === 'directory' && {

@@ -1,7 +1,6 @@
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { createNode, type WeirNode } from './frozen.ts'
 import { rulesFileOf, samplesOf } from './samples.ts'
@@ -19,7 +18,6 @@ export async function openNode(
     return [option, join(folder, name)]
   })
   const node = await createNode({
-    ...SMALL_TABLES,
     ...Object.fromEntries(files),
     rules: rulesFileOf(release),
     clock: { nowMs: () => nowMs },

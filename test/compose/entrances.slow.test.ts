@@ -4,7 +4,6 @@ import { createNode, type WeirNode } from '../../src/index.ts'
 import type { TopList } from '../../src/insight/keys/top/cluster-top-keys.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { rateLimit } from '../../src/sdk/middleware/fastify.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { RedisClient } from '../support/redis/redis-client.ts'
@@ -93,7 +92,7 @@ afterEach(() => {
 async function startNode(rule: object = RULE, lagMs = 0): Promise<WeirNode> {
   const servers = vi.spyOn(Shedding.prototype, 'addServer')
   const clock = { nowMs: () => 1_800_000_000_000 }
-  const node = await createNode({ ...SMALL_TABLES, rules: [rule], clock, tracing: true })
+  const node = await createNode({ rules: [rule], clock, tracing: true })
   onTestFinished(() => node.close())
   const shedding = servers.mock.contexts[0] as Shedding
   for (const atMs of [0, 1_000, 2_000]) shedding.observeLag(lagMs, atMs)

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createNode } from '../../src/index.ts'
-import { SMALL_TABLES } from '../support/core/nodes.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 
 const rules = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]
@@ -10,7 +9,7 @@ const rules = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: tr
 test.each(['listenRedis', 'listenRls'] as const)(
   '%s opens nothing once the node closes',
   async (method) => {
-    const node = await createNode({ ...SMALL_TABLES, rules })
+    const node = await createNode({ rules })
     const listening = expect(node[method]('127.0.0.1:0')).rejects.toThrow('the node is closed')
     await node.close()
     await listening
@@ -19,7 +18,7 @@ test.each(['listenRedis', 'listenRls'] as const)(
 
 test('only a node that has started writes its timeline', async () => {
   const { folder } = folderOfTest()
-  const options = { ...SMALL_TABLES, rules, timelineFile: join(folder, 'timeline.json') }
+  const options = { rules, timelineFile: join(folder, 'timeline.json') }
   const snapshotFile = join(folder, 'missing', 'snapshot')
   await expect(createNode({ ...options, snapshotFile })).rejects.toThrow('missing')
   expect(existsSync(options.timelineFile)).toBe(false)

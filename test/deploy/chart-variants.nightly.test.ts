@@ -1,5 +1,4 @@
 import { beforeAll, beforeEach, expect, test } from 'vitest'
-import { parse } from 'yaml'
 import { parseRules } from '../../src/rules/loading/load.ts'
 import { CHART, HELM_MS_MAX, helm, missingHelm, RenderedChart } from './chart.ts'
 import { readRepositoryFile } from './read-file.ts'

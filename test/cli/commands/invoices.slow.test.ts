@@ -3,7 +3,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
 import { sentKey } from '../../../src/cli/typed-key.ts'
 import { parseCells } from '../../../src/control/managed/files/csv-record.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { planCheck, planRules } from '../../support/in-process/plans.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -22,7 +21,7 @@ const rowOf = (key: string, used = 7) => `${key},pro,1000/month,${PERIOD},${used
 async function invoices(list: string | Uint8Array, ...more: readonly string[]) {
   let nowMs = Date.parse('2027-02-20')
   const rules = planRules('UTC', { limits_from_request: true })
-  const node = await nodes.create({ ...SMALL_TABLES, rules, clock: { nowMs: () => nowMs } })
+  const node = await nodes.create({ rules, clock: { nowMs: () => nowMs } })
   for (const key of ['müller', 'auth0|42', '=1+1', sentKey(LONG_KEY)])
     await node.check(planCheck(key, 'pro', SINCE, 7))
   nowMs = Date.parse('2027-03-01')
@@ -159,7 +158,6 @@ test('writes keys as text for a spreadsheet, and as they are for programs', asyn
 async function customers(options: { keysMax?: number; rules?: object } = {}) {
   let nowMs = Date.parse('2027-03-01')
   const node = await nodes.create({
-    ...SMALL_TABLES,
     rules: planRules(),
     ...options,
     clock: { nowMs: () => nowMs },

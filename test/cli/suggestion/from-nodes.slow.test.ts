@@ -2,7 +2,6 @@ import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { outputOf } from '../command-output.ts'
@@ -20,7 +19,6 @@ type Traffic = (node: WeirNode) => Promise<number>
  */
 async function followAdvice(file: object, traffic: Traffic) {
   const options = {
-    ...SMALL_TABLES,
     rules: { version: 1, ...file },
     usageFolder: mkdtempSync(join(folder, 'usage-')),
   }

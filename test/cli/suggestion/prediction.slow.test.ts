@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { outputOf } from '../command-output.ts'
@@ -96,7 +95,6 @@ async function suggest(drawn: Scenario): Promise<string[]> {
 async function decideAtNode(drawn: Scenario, lines: readonly string[]) {
   let nowMs = START_MS
   const node = await nodes.create({
-    ...SMALL_TABLES,
     rules: rulesOf(drawn),
     clock: { nowMs: () => nowMs },
   })

@@ -14,7 +14,6 @@ import {
   pythonWith,
 } from '../../clients/python-package.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -126,7 +125,7 @@ class Api {
 
   async #startNodes(): Promise<string[]> {
     const { clock, nodes } = this
-    const options = { ...SMALL_TABLES, rules: parse(example(PAGE, 'yaml')), clock }
+    const options = { rules: parse(example(PAGE, 'yaml')), clock }
     this.skipTo('2027-02-10')
     const first = await createNode({ ...options, name: 'n1', cluster: {} })
     nodes.push(first)

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { parse } from 'yaml'
 import { freePort, isListening } from '../../../bench/harness/program.ts'
 import { createNode, type WeirNode } from '../../../src/index.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { sendJson } from '../../support/http/json-requests.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { compileRecipes, RECIPE_RULES } from '../../support/manual/recipes.ts'
@@ -71,7 +70,6 @@ class Servers {
   async start(framework: string, count: 1 | 2 = 2): Promise<void> {
     // In this process, because an owner that is late would change what the tests count.
     const options = {
-      ...SMALL_TABLES,
       // The limit per minute would refill during a test.
       rules: parse(RECIPE_RULES.Express.replace('100/m }', '100/d }')),
       clock: this.clock,
@@ -254,7 +252,7 @@ describe('workers that share the limits of a provider', () => {
     }
     const clock = { nowMs: () => nowMs, skip }
     const rules = parse(RECIPE_RULES.Provider)
-    const node = await nodes.create({ ...SMALL_TABLES, rules, clock })
+    const node = await nodes.create({ rules, clock })
     vi.stubEnv('WEIR_URL', await node.listen('127.0.0.1:0'))
     const file = `${pathToFileURL(join(project, 'Provider.js'))}?${imports++}`
     const { callProvider } = await import(file).finally(() => vi.unstubAllEnvs())

@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { parse } from 'yaml'
 import { createNode } from '../../../src/index.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { PageShell } from '../../support/manual/page-shell.ts'
 
@@ -27,7 +26,6 @@ async function start() {
   onTestFinished(() => void vi.useRealTimers())
   const shell = await PageShell.open()
   const node = await createNode({
-    ...SMALL_TABLES,
     rules: parse(example('docs/tasks/plans.md', 'yaml')),
     clock: { nowMs: () => Date.now() },
     usageFolder: join(shell.files.folder, 'usage'),

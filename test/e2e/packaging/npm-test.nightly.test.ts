@@ -16,7 +16,6 @@ const CONFIGURATION = [
   ...['file-result', 'progress', 'release-table', 'run-suite', 'shards', 'times'].map(
     (name) => `runner/${name}`,
   ),
-  'support/address-space',
   'support/compiled-sources',
   'support/fixed-seed',
   'support/installation/built-release',

@@ -12,7 +12,6 @@ import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import { closeNodes, type RegionalNode, startNodes } from '../../compose/regions/regional-nodes.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -49,7 +48,6 @@ async function start(
 ) {
   const rules = { tiers: TIERS, rules: [{ name: 'api', ...rule }] }
   const node = await nodes.create({
-    ...SMALL_TABLES,
     rules,
     snapshotFile: join(dataDir, 'snapshot'),
     clock: { nowMs: () => nowMs },

@@ -4,7 +4,6 @@ import { denialText } from '../../../src/rules/evaluation/denial-text.ts'
 import type { AnswerReason } from '../../../src/rules/evaluation/rule-answer.ts'
 import { createClient, rateLimit } from '../../../src/sdk/fetch/index.ts'
 import { outputOf } from '../../cli/command-output.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
@@ -23,7 +22,7 @@ test('a node and a middleware name the quota and the date of its renewal', async
   const nowMs = () => Date.parse('2027-02-12T10:19:08Z')
   const limits = [{ rate: '5000/s' }, { rate: '1000/month', timezone: 'Europe/Berlin' }]
   const rules = { rules: [{ name: 'api', limits }] }
-  const node = await nodes.create({ ...SMALL_TABLES, rules, clock: { nowMs } })
+  const node = await nodes.create({ rules, clock: { nowMs } })
   await node.check({ rule: 'api', key: 'acme', cost: 1_000 })
   const url = await node.listen('127.0.0.1:0')
   const detail = 'The limit of 1,000 per month is used up until 2027-02-28 23:00 UTC.'
@@ -43,7 +42,7 @@ test('a node and a middleware name the quota and the date of its renewal', async
 
 test.each(['10/31d', '10/25h', '10/366d'])('%s is not taken for a calendar', async (rate) => {
   const rules = { rules: [{ name: 'api', limits: [{ rate }] }] }
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   await node.check({ rule: 'api', key: 'acme', cost: 10 })
   const url = await node.listen('127.0.0.1:0')
   const gate = await outputOf('gate', '--rule', 'api', '--key', 'acme', '--url', url, '-o', 'json')

@@ -3,7 +3,6 @@ import { createNode } from '../../../src/index.ts'
 import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import { outputOf } from '../../cli/command-output.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
 const limits = [{ rate: '100/month' }]
@@ -24,7 +23,7 @@ const rules = {
 
 async function start() {
   const clock = { nowMs: () => Date.UTC(2026, 2, 5) }
-  const node = await createNode({ ...SMALL_TABLES, rules, clock })
+  const node = await createNode({ rules, clock })
   onTestFinished(() => node.close())
   return node
 }

@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createNode, type NodeOptions, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // A mistake at one start destroys nothing on disk.
@@ -21,7 +20,7 @@ function dataDirectory(usual: Partial<NodeOptions> = {}) {
     work: (node: WeirNode) => Promise<Result>,
     options: Partial<NodeOptions> = {},
   ): Promise<Result> {
-    const defaults = { ...SMALL_TABLES, ...files, rules: [QUOTA], ...at(NOW_MS) }
+    const defaults = { ...files, rules: [QUOTA], ...at(NOW_MS) }
     const node = await createNode({ ...defaults, ...usual, ...options })
     return work(node).finally(() => node.close())
   }

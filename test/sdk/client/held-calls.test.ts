@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { countHeldRequests } from '../../support/http/held-requests.ts'
 import { openClient, startScripted } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
@@ -15,7 +14,7 @@ const TURN = { allowed: true, reason: 'under_limit', retryAfterMs: 0 }
 const PERMIT = { ...TURN, permit: true }
 
 async function startNode() {
-  const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
+  const node = await nodes.create({ rules: RULES })
   const held = countHeldRequests(node)
   return { node, held, url: await node.listen('127.0.0.1:0') }
 }

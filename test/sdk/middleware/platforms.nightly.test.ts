@@ -11,7 +11,6 @@ import { rateLimit as limitFetch } from '../../../src/sdk/fetch/index.ts'
 import { rateLimit as limitExpress } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as limitFastify } from '../../../src/sdk/middleware/fastify.ts'
 import { runIn } from '../../applications/install.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { openClient } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { repository } from '../../support/repository-copy.ts'
@@ -84,7 +83,7 @@ async function listenerOf(platform: string, { cors, options }: Setup, work: () =
 
 async function start(platform: string, setup: Setup = {}) {
   const rules = [{ name: 'api', limits: [{ rate: '6/d' }] }]
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   const client = openClient(await node.listen('127.0.0.1:0'))
   const work = vi.fn(async () => 'result')
   const options = { client, rule: 'api', ...setup.options }

@@ -1,6 +1,5 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClient, rateLimit } from '../../../src/sdk/fetch/index.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
 import { openClient, startServers } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
@@ -67,7 +66,6 @@ describe.each(apps)('%s', (framework, start) => {
 
   test('a node in the process counts such a request, too', async () => {
     const node = await nodes.create({
-      ...SMALL_TABLES,
       rules: [{ name: 'api', limits: [{ rate: '5/h' }] }],
     })
     await statuses(await start({ node, rule: 'api' }), 1, FORWARDED)

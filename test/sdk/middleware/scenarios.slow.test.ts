@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { repeatRequest } from '../../clients/repeat-request.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { clientWithoutNode, openClient, startScripted } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { GUARDS, type Limit, type Sent, startGuarded } from './every-guard.ts'
@@ -31,7 +30,7 @@ async function clientOf({ node, clientOnFailure: onFailure = 'open' }: Scenario)
     )
     return openClient(url, { onFailure })
   }
-  const real = await nodes.create({ ...SMALL_TABLES, rules: shared.rules })
+  const real = await nodes.create({ rules: shared.rules })
   return openClient(await real.listen('127.0.0.1:0'), { onFailure })
 }
 

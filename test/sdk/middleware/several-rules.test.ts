@@ -2,7 +2,6 @@ import type { IncomingMessage } from 'node:http'
 import { describe, expect, test } from 'vitest'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { openClient, serveHttp } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { createFastify, serveFastify, statuses } from './apps.ts'
@@ -17,7 +16,7 @@ const teamOf = ({ headers }: Pick<IncomingMessage, 'headers'>) => headers.team a
 const all = [{ rule: 'user' }, { rule: 'team', key: teamOf, cost: 40 }]
 const TEAM = { team: 'acme' }
 
-const startNode = () => nodes.create({ ...SMALL_TABLES, rules: RULES })
+const startNode = () => nodes.create({ rules: RULES })
 
 describe.for([
   ['Fastify', 'client'],

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { answerOf, rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { openClient, serveHttp } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { createFastify, serveFastify } from './apps.ts'
@@ -19,7 +18,7 @@ describe.for([
   ['Express', 'node'],
 ] as const)('%s with a %s', ([framework, source]) => {
   async function usedAfterTwoRequests(options: object): Promise<string> {
-    const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
+    const node = await nodes.create({ rules: RULES })
     const limiter =
       source === 'node' ? { node } : { client: openClient(await node.listen('127.0.0.1:0')) }
     const limit = { ...limiter, key: () => 'ann', ...options } as never

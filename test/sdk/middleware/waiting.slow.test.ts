@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import type { WeirNode } from '../../../src/index.ts'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { openClient, serveHttp } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -20,7 +19,7 @@ const RULES = [
 const nodes = nodesToClose()
 
 function startNode(): Promise<WeirNode> {
-  return nodes.create({ ...SMALL_TABLES, rules: { version: 1, rules: RULES } })
+  return nodes.create({ rules: { version: 1, rules: RULES } })
 }
 
 async function startClient(node: WeirNode) {

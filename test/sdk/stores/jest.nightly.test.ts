@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { packedWeir, runIn } from '../../applications/install.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
@@ -31,7 +30,7 @@ test.for([29, 30])('Jest %d runs the stores', { timeout: 600_000 }, async (versi
   write('stores.spec.js', SPEC)
   const packages = [`jest@${version}`, await packedWeir()]
   await runIn(folder, ['npm', 'install', '--no-audit', '--no-fund', ...packages])
-  const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
+  const node = await nodes.create({ rules: RULES })
   const variables = { WEIR_URL: await node.listen('127.0.0.1:0') }
   const jest = ['node_modules/.bin/jest', '--json', '--cacheDirectory', 'cache']
   expect(JSON.parse(await runIn(folder, jest, variables))).toMatchObject({ numPassedTests: 1 })

@@ -16,7 +16,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { findRedis } from '../../../bench/harness/redis-server.ts'
 import { seededRandom } from '../../../cluster/random.ts'
 import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { openClient } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -119,7 +118,7 @@ async function startRedis(): Promise<Redis> {
 test('all methods and wrappers answer as with Redis', { timeout: 120_000 }, async ({ skip }) => {
   skip(findRedis() !== true, 'redis-server is not installed')
   const redis = await startRedis()
-  const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
+  const node = await nodes.create({ rules: RULES })
   const client = openClient(await node.listen('127.0.0.1:0'))
   for (const [keyPrefix, calls] of Object.entries(CASES)) {
     const common = { points: 3, duration: 3_600, keyPrefix }

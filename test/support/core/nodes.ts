@@ -35,9 +35,3 @@ export function nodeOptions(
     ...changes,
   }
 }
-
-/**
- * For files that create many nodes. With the default, their tables reserve more address space than the
- * machine has memory, and Linux may then refuse to start a child process.
- */
-export const SMALL_TABLES = { keysMax: 10_000 }

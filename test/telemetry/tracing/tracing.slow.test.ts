@@ -4,7 +4,6 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { isTracingConfigured, readCollector } from '../../../src/telemetry/tracing/collector.ts'
 import { openTracing } from '../../../src/telemetry/tracing/open-tracing.ts'
-import { SMALL_TABLES } from '../../support/core/nodes.ts'
 import { RateLimitClient } from '../../support/envoy/rate-limit-client.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
@@ -50,7 +49,6 @@ async function startNode(
   const cluster = seeds === undefined ? false : { seeds, gossipIntervalMs: 100 }
   const node = await createNode({
     clock,
-    ...SMALL_TABLES,
     name,
     rules: RULES,
     cluster,

@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
 import type { WeirNode } from '../../../../src/index.ts'
-import { SMALL_TABLES } from '../../../support/core/nodes.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { folderOfTest } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
@@ -47,7 +46,7 @@ beforeEach(async () => {
 })
 
 async function start(options: object): Promise<void> {
-  node = await nodes.create({ ...SMALL_TABLES, name: 'solo', rules: RULES, ...options })
+  node = await nodes.create({ name: 'solo', rules: RULES, ...options })
   admin = await node.listenAdmin('127.0.0.1:0')
 }
 

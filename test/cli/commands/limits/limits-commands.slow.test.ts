@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
 import type { WeirNode } from '../../../../src/index.ts'
-import { SMALL_TABLES } from '../../../support/core/nodes.ts'
 import { startScripted } from '../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
@@ -26,7 +25,7 @@ let admin: string
 let terminal: RecordedTerminal
 
 beforeEach(async () => {
-  node = await nodes.create({ ...SMALL_TABLES, name: 'solo', rules: RULES })
+  node = await nodes.create({ name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
   terminal = new RecordedTerminal()
 })
@@ -332,7 +331,7 @@ test('limits history has no row without a name for a restored removal', async ()
   await weir('set', ...ACME, '--limits', '50/year')
   await weir('rm', ...ACME)
   expect(await run(['backup', backup, '--admin', admin], terminal)).toBe('ok')
-  node = await nodes.create({ ...SMALL_TABLES, name: 'next', rules: RULES })
+  node = await nodes.create({ name: 'next', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
   expect(await run(['restore', backup, '--admin', admin], terminal)).toBe('ok')
   expect(await weir('history')).not.toContain('(unknown)')

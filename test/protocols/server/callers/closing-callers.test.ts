@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { LateCallers } from '../../../../src/protocols/server/callers/late-callers.ts'
-import { SMALL_TABLES } from '../../../support/core/nodes.ts'
 import { countHeldRequests } from '../../../support/http/held-requests.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import {
@@ -22,7 +21,7 @@ const WAITING = post('/v1/check', { ...JOB, maxWaitMs: 60_000 }, 'weir-wait: tru
 const ANN = { rule: 'api', key: 'ann' }
 
 async function start() {
-  const node = await nodes.create({ ...SMALL_TABLES, rules: [...RULES, JOBS] })
+  const node = await nodes.create({ rules: [...RULES, JOBS] })
   const held = countHeldRequests(node)
   node.app.get('/never', () => new Promise(() => undefined))
   const url = await node.listen(ANY)

@@ -3,7 +3,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { LoadReport } from '../../../../src/control/adaptive/controller/load-totals.ts'
 import type { Client } from '../../../../src/sdk/client/client.ts'
-import { SMALL_TABLES } from '../../../support/core/nodes.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { mainCases } from '../../../support/main-cases.ts'
@@ -43,7 +42,7 @@ const sources = mainCases(1, ['client', 'node'] as const)
 const cases = SERVERS.flatMap((server) => sources.map((source) => [server, source] as const))
 
 async function startWithNode([server, source]: (typeof cases)[number], options: object) {
-  const node = await nodes.create({ ...SMALL_TABLES, rules: RULES })
+  const node = await nodes.create({ rules: RULES })
   const limiter = source === 'node' ? node : openClient(await node.listen('127.0.0.1:0'))
   const app = await startApp(server, { [source]: limiter, ...options })
   const ask = async (rule: string) => node.check({ rule, key: 'ann', cost: 0 })

@@ -3,7 +3,6 @@ import { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { HeldRequests } from '../../../../../src/protocols/http/routes/check/held-requests.ts'
 import { connections } from '../../../../../src/protocols/server/connections.ts'
-import { SMALL_TABLES } from '../../../../support/core/nodes.ts'
 import { countHeldRequests } from '../../../../support/http/held-requests.ts'
 import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
 import { nodesToClose } from '../../../../support/in-process/nodes-to-close.ts'
@@ -16,7 +15,7 @@ const WAITING_JOB = { ...JOB, maxWaitMs: 60_000 }
 /** A node whose only permit is taken until `release` is called. */
 async function startBusyNode() {
   const rules = [{ name: 'jobs', limits: [{ algorithm: 'concurrency', count: 1, expires: '10m' }] }]
-  const node = await nodes.create({ ...SMALL_TABLES, rules })
+  const node = await nodes.create({ rules })
   const held = countHeldRequests(node)
   const url = await node.listen('127.0.0.1:0')
   const post = async (path: string, body: object, headers = {}, signal?: AbortSignal) => {

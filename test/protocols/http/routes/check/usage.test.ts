@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import { deniedCheckProblem } from '../../../../../src/protocols/http/errors/denial-problem.ts'
 import { createClient as createFetchClient, rateLimit } from '../../../../../src/sdk/fetch/index.ts'
 import { outputOf } from '../../../../cli/command-output.ts'
-import { SMALL_TABLES } from '../../../../support/core/nodes.ts'
 import { clientWithoutNode, openClient } from '../../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../../../../support/patience.ts'
@@ -42,7 +41,7 @@ const nodes = nodesToClose()
 
 async function start() {
   const clock = { nowMs: () => Date.parse(NOW) }
-  const node = await nodes.create({ ...SMALL_TABLES, rules: RULES, clock })
+  const node = await nodes.create({ rules: RULES, clock })
   const post = (url: string, payload: object) => node.app.inject({ method: 'POST', url, payload })
   return { node, post }
 }
