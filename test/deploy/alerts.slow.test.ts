@@ -360,8 +360,7 @@ const PRODUCTION = [`job="weir"${IN_PRODUCTION}`, IN_PRODUCTION] as const
 const STAGING = ['job="weir",namespace="staging"'] as const
 const EXPECTED_RULE = /^ +- record:.*?\}\n/ms
 
-const SET_UPS: readonly SetUp[] = mainCases(2, [
-  { name: 'with the file', rules: () => [text], labelsOf: [['job="weir"', '']] },
+const SET_UPS: readonly SetUp[] = mainCases(1, [
   {
     name: 'with the file and two namespaces',
     rules: () => [
@@ -371,6 +370,7 @@ const SET_UPS: readonly SetUp[] = mainCases(2, [
     ],
     labelsOf: [PRODUCTION, STAGING],
   },
+  { name: 'with the file', rules: () => [text], labelsOf: [['job="weir"', '']] },
   {
     name: 'with one name in two namespaces, and a further release',
     rules: rulesOfChart('production/weir', 'staging/weir', 'production/shop'),

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, type TestContext, test } from 'vitest'
 import { parse, stringify } from 'yaml'
+import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import { copyExample, renderExample } from '../../deploy/application-chart.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { runsAllCases } from '../../support/main-cases.ts'
@@ -168,6 +169,51 @@ test('with backups, quotas are back after a scale to zero', LONG, async (context
   await context.annotate(`left when the pods are ready: ${await remainingAt(after)}`)
   await expect.poll(() => remainingAt(after), SLOWLY).toBe(100)
 })
+
+test(
+  'with a wrong cluster key, a deployment waits, and the old pods serve',
+  LONG,
+  async (context) => {
+    const sidecar = { ...weir.sidecar, waitSeconds: 5 }
+    const values = { ...weir, sidecar, rules: QUOTA, acceptQuotaLoss: true }
+    const release = await deploy(context, { ...application, weir: values })
+    const old = await settled(release, 3)
+    expect(await remainingAt(old[0], 900)).toBe(100)
+    const wrongKey = join(cluster.folder, 'wrong.key')
+    await writePreSharedKey(wrongKey)
+    const setKey = (key: string) => {
+      const patch = JSON.stringify({ data: { 'secret.key': key } })
+      return release.kubectl('patch', 'secret/weir-cluster-key', `--patch=${patch}`)
+    }
+    const path = '--output=jsonpath={.data.secret\\.key}'
+    const rightKey = await release.kubectl('get', 'secret/weir-cluster-key', path)
+    await setKey(readFileSync(wrongKey, 'base64'))
+    await release.kubectl('rollout', 'restart', 'deployment/shop')
+
+    const newPods = async () =>
+      (await release.pods('app=shop')).filter(({ uid }) => old.every((one) => one.uid !== uid))
+    const log = async () =>
+      release.kubectl('logs', (await newPods())[0]?.name ?? '', '--container=weir').catch(() => '')
+    await expect.poll(log, SLOWLY).toContain('"start_problem","cause":"refused"')
+    // Four times the start wait.
+    const wait = [
+      'wait',
+      '--for=condition=Ready',
+      '--timeout=20s',
+      `pod/${(await newPods())[0]?.name}`,
+    ]
+    await expect(release.kubectl(...wait)).rejects.toThrow('timed out')
+    expect(await newPods()).toMatchObject([{ isRunning: false }])
+    expect(await Promise.all(old.map((pod) => remainingAt(pod)))).toEqual([100, 100, 100])
+
+    await setKey(rightKey)
+    // The kubelet needs up to two minutes for a changed Secret.
+    const isServing = async () => (await newPods())[0]?.isReady
+    await expect.poll(isServing, { ...SLOWLY, timeout: 240_000 }).toBe(true)
+    const [joined] = await newPods()
+    expect(await remainingAt(joined as Pod)).toBe(100)
+  },
+)
 
 if (runsAllCases()) {
   test(

@@ -96,7 +96,8 @@ async function watch(folder: string, options: RestoreOptions, terminal: Terminal
       if (isRefused || !active.some(({ self }) => self)) continue
       const processes = active.map(({ id, incarnation }) => `${id} ${incarnation}`)
       if (!processes.some((one) => known.has(one)) && (await hasBackups())) {
-        const present = (fresh ??= await download(options, async () => undefined))
+        const present = fresh ?? (await download(options, async () => undefined))
+        fresh = present
         await restoreFolder(folder, options, terminal, (one) => !isSuperseded(one, present))
         fresh = undefined
       }
