@@ -26,6 +26,7 @@ import { singleWriter } from './counters/single-writer.ts'
 import { answerDeadline } from './limits/answer-deadline.ts'
 import { boundedOvershoot } from './limits/bounded-overshoot.ts'
 import { exactAnswers } from './limits/exact-answers.ts'
+import { exactAdmissions, exactInSplits } from './limits/exact-word.ts'
 import { healthyExactness } from './limits/healthy-exactness.ts'
 import { honestCustomers } from './limits/honest-customers.ts'
 import { leaseLimits } from './limits/lease-limits.ts'
@@ -103,6 +104,8 @@ export const ORACLES: readonly Oracle[] = [
   reportsCountOnce,
   atOnceNeedsWholeLimit,
   honestCustomers,
+  exactInSplits,
+  exactAdmissions,
 ]
 
 /** The oracles of the invariants that allow for the overshoot of faults. */

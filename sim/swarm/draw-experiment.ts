@@ -11,6 +11,7 @@ import type { NetworkOptions } from '../engine/network/network.ts'
 import { mixedStream, randomStream } from '../engine/seeded-values.ts'
 import type { Flow } from '../engine/workload/workload.ts'
 import { drawHonestExperiment, drawsHonestCustomers, withFairPolicy } from './draw-fair.ts'
+import { withFirewalls, withWrongClock } from './draw-false-signs.ts'
 import { drawFaults } from './draw-faults.ts'
 import {
   withDrainsAndDebts,
@@ -93,7 +94,9 @@ export function safetyMsIn(runMs: number): number {
  */
 export function drawExperiment(seed: number, options: DrawOptions = {}): Experiment {
   const experiment = drawUnhurried(seed, options)
-  return seed <= RECORDED_SEEDS ? experiment : withScarcity(experiment)
+  return seed <= RECORDED_SEEDS
+    ? experiment
+    : withWrongClock(withFirewalls(withScarcity(experiment)))
 }
 
 /** An experiment without CPU limits and grace periods. */
