@@ -27,9 +27,6 @@ export interface Bound {
   readonly ofMoments: number
 }
 
-/** A pod asks so many silent ones before it decides a check itself. */
-const ATTEMPTS = 3
-
 export function boundOf(rule: Rule, situation: SituationName, pods: number): Bound {
   const [limit] = rule.limits as [LimitPolicy]
   const { burst } = limit
@@ -38,8 +35,7 @@ export function boundOf(rule: Rule, situation: SituationName, pods: number): Bou
   const isFair = rule.onPartition === 'fair'
   const affected = SITUATIONS[situation].affected(pods).length
   const ofStaleDecider = burst + tokensPerMs * 1_000 * GOSSIP_DELAY_S
-  const ofDecider = ofStaleDecider + (isFair ? tokensPerMs * NOTICED_MS : 0)
-  const ofFurtherDeciders = (side: number) => (pods - side < ATTEMPTS ? 0 : (side - 1) * ofDecider)
+  const ofSecondDecider = ofStaleDecider + (isFair ? tokensPerMs * NOTICED_MS : 0)
   switch (situation) {
     case 'no fault':
       return { base: checkersBound(rule, pods, () => []), ofMoments: 0 }
@@ -53,7 +49,7 @@ export function boundOf(rule: Rule, situation: SituationName, pods: number): Bou
     case 'a lost zone':
       return {
         base: checkersBound(rule, pods, powerOff) + overshoot,
-        ofMoments: ofFurtherDeciders(pods - affected),
+        ofMoments: ofSecondDecider,
       }
     case 'a split': {
       // The function takes each missed member for a side of its own, and there is one further side.
@@ -62,7 +58,7 @@ export function boundOf(rule: Rule, situation: SituationName, pods: number): Bou
       const ofSplit = splitOvershoot(policy, twoSides, { tokensPerMs, burst }, GOSSIP_INTERVAL_MS)
       return {
         base: ofSplit + 2 * overshoot,
-        ofMoments: Math.max(ofFurtherDeciders(affected), ofFurtherDeciders(pods - affected)),
+        ofMoments: ofSecondDecider,
       }
     }
   }

@@ -37,7 +37,7 @@ export interface KeyOutcome {
 const SEED = 1
 /** The default `deadlineMs` of the client. */
 const TIMEOUT_MS = 500
-const UNPLAYED = { excess: 0, sentInMoments: 0, refused: 0, answers: 0, waited: 0 }
+export const UNPLAYED = { excess: 0, sentInMoments: 0, refused: 0, answers: 0, waited: 0 }
 
 /** Plays one situation with both rules in one cluster. */
 export function play(name: SituationName, pods: number, seed = SEED): KeyOutcome[] {
