@@ -380,7 +380,8 @@ export class Forwarder {
       const durationMs = nowMs - pending.sentMs
       if (!pending.isRelayed && !pending.check.undoesOwnCheck) {
         latencies.record(durationMs)
-        if (pending.isSenderLate && durationMs > this.#timeoutMs(from, nowMs)) this.#lateReplyMs = nowMs
+        if (pending.isSenderLate && durationMs > this.#timeoutMs(from, nowMs))
+          this.#lateReplyMs = nowMs
       }
       if (isAwaited(pending.check)) {
         this.#emitResult(from, 'answered', durationMs, pending.trace)

@@ -2,23 +2,23 @@ import { setTimeout as delay, setImmediate } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Control } from '../control/open-control.ts'
 import type { Listeners } from '../protocols/listeners.ts'
-import type { Checks } from '../runtime/checks/checks.ts'
+import type { Protocols } from '../protocols/open-protocols.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 
 /** All components of a node, with one incarnation and one clock. */
 export interface Run {
-  readonly checks: Checks
   readonly runtime: Runtime
   readonly control: Control
   readonly metrics: Metrics
-  readonly listeners: Listeners
+  /** The same for all runs of a node. */
+  readonly protocols: Protocols
   readonly peerAddresses: readonly string[]
   /** Why the node must start again, if it must. */
   restartReason(): string | undefined
   renewCredentials(): Promise<void>
-  /** Called once at most. */
-  close(): Promise<void>
+  /** Called once at most. The servers close only with the last run. */
+  close(isLast: boolean): Promise<void>
   /** After `close`: opens a run with the same identity, peer port and rules. */
   openNext(): Promise<Run>
 }
@@ -32,14 +32,11 @@ const RETRY_MS = 5_000
 /**
  * Starts a node again within its process, when its clock or its cluster key was wrong and has been corrected.
  * Timers and the incarnation depend on the clock, and each hash on the key, so the node replaces all
- * components. Its addresses stay, and are closed for a moment.
+ * components. Only its servers stay, and the run that ends answers until the next one takes over.
  */
 export class NodeRuns {
   current: Run
-  /** The program has given this run its clock, or may have added routes to one of its servers. */
-  isPinned = false
   readonly #log: Logger
-  readonly #listening: { readonly kind: ListenerKind; readonly address: string }[] = []
   readonly #ending = new AbortController()
   #isDraining = false
   #restart: Promise<void> | undefined
@@ -50,10 +47,6 @@ export class NodeRuns {
     this.#log = log
   }
 
-  get isRestarting(): boolean {
-    return this.#restart !== undefined && !this.#ending.signal.aborted
-  }
-
   /** Lets the current run look for other nodes. */
   start(): void {
     const {
@@ -62,7 +55,7 @@ export class NodeRuns {
     } = this.current
     driver.onTick(() => {
       const reason = restartReason()
-      if (reason === undefined || this.isPinned || this.#isDraining) return
+      if (reason === undefined || this.#isDraining) return
       this.#restart ??= this.#startAgain(reason).finally(() => {
         this.#restart = undefined
       })
@@ -75,18 +68,14 @@ export class NodeRuns {
     return this.#restart?.then(() => change(this.current)) ?? change(this.current)
   }
 
-  async listen(kind: ListenerKind, address: string): Promise<string> {
-    const url = await this.afterRestart(({ listeners }) => listeners[kind](address))
-    const port = url.slice(url.lastIndexOf(':'))
-    const isTcp = !address.startsWith('unix:')
-    this.#listening.push({ kind, address: isTcp ? address.replace(/:0+$/, port) : address })
-    return url
+  listen(kind: ListenerKind, address: string): Promise<string> {
+    return this.current.protocols.listeners[kind](address)
   }
 
   drain(): void {
     this.#isDraining = true
-    const { listeners, runtime } = this.current
-    listeners.drain()
+    const { protocols, runtime } = this.current
+    protocols.listeners.drain()
     runtime.driver.core.replica.peerMetadata.setDraining()
     runtime.driver.flushSoon()
   }
@@ -95,17 +84,20 @@ export class NodeRuns {
     this.#isDraining = true
     this.#ending.abort()
     if (this.#restart !== undefined) await this.#restart
-    await this.#closeRun()
+    await this.#closeRun(true)
+    // A restart may have failed after it had closed its run.
+    await this.current.protocols.close()
   }
 
-  #closeRun(): Promise<void> {
-    this.#runClosed ??= this.current.close()
+  #closeRun(isLast: boolean): Promise<void> {
+    this.#runClosed ??= this.current.close(isLast)
     return this.#runClosed
   }
 
   async #startAgain(reason: string): Promise<void> {
     const { signal } = this.#ending
     this.#log.warn({ event: 'restarting' }, `${reason}: the node starts again within its process`)
+    this.current.protocols.beginRestart()
     // The tick ends first.
     await setImmediate()
     const { addedSeeds } = this.current.runtime.clusterAdmin
@@ -124,9 +116,8 @@ export class NodeRuns {
   }
 
   async #replaceRun(): Promise<void> {
-    await this.#closeRun()
+    await this.#closeRun(false)
     this.current = await this.current.openNext()
     this.#runClosed = undefined
-    for (const { kind, address } of this.#listening) await this.current.listeners[kind](address)
   }
 }

@@ -4,8 +4,9 @@ import { KEYS_MAX } from '../base/options/assert-node-options.ts'
 import { describeUnsupportedRuntime } from '../base/runtime.ts'
 import { openControl } from '../control/open-control.ts'
 import { readFirstRules } from '../control/reload/rules-reloader.ts'
+import type { KeyHash } from '../core/limiter/key-hash.ts'
 import { openInsight } from '../insight/open-insight.ts'
-import { openProtocols } from '../protocols/open-protocols.ts'
+import { Protocols, type RunParts } from '../protocols/open-protocols.ts'
 import { type CredentialFiles, Credentials } from '../protocols/server/auth/credentials.ts'
 import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
@@ -17,10 +18,12 @@ import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
+import type { RejectedRequests } from '../telemetry/metrics/rejected-requests.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { type KeyBequest, KeyChanges } from './cluster-key/key-changes.ts'
 import { readStoredHashes } from './cluster-key/stored-hashes.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
+import { inheritCounts, inheritLimits } from './inheritance.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
 import { type NodeWithBook, toWeirNode } from './to-weir-node.ts'
@@ -70,6 +73,13 @@ export async function startNode(
 type RunOptions = NodeOptions & {
   readonly log: Logger
   readonly ownProcess: OwnProcess | undefined
+  /** Absent in the first run. */
+  readonly former?: {
+    readonly protocols: Protocols
+    readonly hashKey: KeyHash
+    readonly incarnation: number
+    readonly rightTimeMs: number
+  }
 }
 
 /**
@@ -102,9 +112,9 @@ async function composeRun(
   opened: OpenComponents,
   keyBequest: KeyBequest | undefined,
 ): Promise<Run> {
-  const { name = 'weir', clock = createWallClock(), keysMax = KEYS_MAX, mode, log } = given
+  const { name = 'weir', keysMax = KEYS_MAX, mode, log, former } = given
+  const { clock = createWallClock(former?.rightTimeMs) } = given
   const { isWaitOver, mayLackKey } = given.ownProcess ?? {}
-  const hasOwnProcess = given.ownProcess !== undefined
   const cluster = given.cluster || {}
   const joinsCluster = (cluster.seeds ?? []).length > 0
 
@@ -113,7 +123,9 @@ async function composeRun(
   const envoy = await openEnvoyConfig(given, envoySettings, log)
   const rules = await readFirstRules(given.rules, { clock, log, mode, envoy })
   const { book } = rules
-  const credentials = opened.add(await Credentials.read(credentialFiles(given), log))
+  const credentials =
+    former?.protocols.lasting.credentials ??
+    opened.add(await Credentials.read(credentialFiles(given), log))
 
   // The core, and what gives it time and sockets.
   const network = opened.add(await openPeerPort())
@@ -126,6 +138,7 @@ async function composeRun(
   const core = createCoreNode(
     { name, book, transport, cluster, hashKey, keysMax, isWorker, onKey: unprovenKey?.onKey },
     nowMs,
+    former?.incarnation,
   )
   const { replica } = core
   const recorders = opened.add(await openRecorders({ replica, book, log, nowMs }, options))
@@ -143,9 +156,9 @@ async function composeRun(
     lacksKey,
     isWaitOver,
   })
-  const { driver } = runtime
+  const { driver, queries } = runtime
   const mayChangeCluster = () => mayLackKey === true && unprovenKey?.isProven === false
-  const keyring = opened.add(network.followKeyring(runtime.queries, mayChangeCluster))
+  const keyring = opened.add(network.followKeyring(queries, mayChangeCluster))
 
   // Stored counts need the stored limits, so the snapshot is loaded after them.
   const control = opened.add(
@@ -153,6 +166,8 @@ async function composeRun(
   )
   const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
+  const hasSameHashes = former?.hashKey.hi === hashKey.hi && former.hashKey.lo === hashKey.lo
+  if (hasSameHashes) await inheritLimits(former.protocols.parts, { runtime, control })
   const ofKey = keyring &&
     unprovenKey && { network, keyring, unprovenKey, runtime, control, book, log }
   const keyChanges = opened.add(ofKey && (await KeyChanges.open(ofKey, given, keyBequest)))
@@ -165,26 +180,20 @@ async function composeRun(
   )
 
   // All protocols and the library share one `Checks`.
-  // In a program of the user, a few requests may cause the lag.
-  const requestsMin = hasOwnProcess ? OVERLOAD_REQUESTS_MIN : 0
-  const shedding = new Shedding(metrics.rejectedRequests, options.tenantKey, requestsMin)
-  const checks = new Checks({
-    driver,
-    queries: runtime.queries,
-    reservationIds,
-    metrics,
-    tracing,
-    shedding,
-    observer: insight.keys,
-  })
-  const listeners = openProtocols(
-    { checks, shedding, recorders, runtime, control, insight, credentials, log },
-    { ...options, envoySettings },
-  )
+  const shedding = former?.protocols.lasting.shedding ?? openShedding(given, () => protocols.parts)
+  const ofChecks = { driver, queries, reservationIds, metrics, tracing, shedding }
+  const checks = new Checks({ ...ofChecks, observer: insight.keys })
   opened.add(followEnvoyConfig(options, control.reloader, log))
+  const parts = { checks, recorders, runtime, control, insight }
+  if (hasSameHashes) inheritCounts(former.protocols.parts, parts)
+  former?.protocols.continueWith(parts)
+  const protocols: Protocols =
+    former?.protocols ??
+    new Protocols(parts, { shedding, credentials, log }, { ...options, envoySettings })
+  opened.release(credentials)
 
-  const close = async () => {
-    await leave({ checks, runtime, listeners }, log)
+  const close = async (isLast: boolean) => {
+    await leave(parts, isLast ? protocols : undefined, log)
     await opened.close()
   }
   const renewCredentials = async () => {
@@ -194,32 +203,34 @@ async function composeRun(
   // A program that gives the clock also answers for it.
   const restartReason = () =>
     driver.needsRestart && !given.clock ? 'the clock was corrected' : keyChanges?.restartReason
-  const openNext = () =>
-    openRun({ ...given, rules: control.reloader.source }, network.openAgain, keyChanges?.bequeath())
-  return {
-    checks,
-    runtime,
-    control,
-    metrics,
-    listeners,
-    restartReason,
-    renewCredentials,
-    peerAddresses,
-    close,
-    openNext,
+  const openNext = () => {
+    const { incarnation } = replica.membership.self
+    const ended = { protocols, hashKey, incarnation, rightTimeMs: driver.rightTimeMs }
+    const next = { ...given, rules: control.reloader.source, former: ended }
+    return openRun(next, network.openAgain, keyChanges?.bequeath())
   }
+  const actions = { restartReason, renewCredentials, close, openNext }
+  return { runtime, control, metrics, protocols, peerAddresses, ...actions }
 }
 
-/** Answers the last checks, and hands the counts over. */
+function openShedding({ tenantKey, ownProcess }: RunOptions, parts: () => RunParts): Shedding {
+  const countOverload: RejectedRequests['countOverload'] = (...reason) =>
+    parts().recorders.metrics.rejectedRequests.countOverload(...reason)
+  // In a program of the user, a few requests may cause the lag.
+  return new Shedding({ countOverload }, tenantKey, ownProcess ? OVERLOAD_REQUESTS_MIN : 0)
+}
+
+/** Answers the last checks, and hands the counts over. `protocols`: absent if they serve a next run. */
 async function leave(
-  { checks, runtime: { driver }, listeners }: Pick<Run, 'checks' | 'runtime' | 'listeners'>,
+  { checks, runtime: { driver } }: RunParts,
+  protocols: Protocols | undefined,
   log: Logger,
 ): Promise<void> {
-  listeners.drain()
+  protocols?.listeners.drain()
   checks.endWaiting()
   driver.leave()
   // The hand-over runs meanwhile. Its result must also cover the checks that arrive until then.
-  await listeners.close()
+  await protocols?.close()
   const isHandedOver = await driver.waitForHandOver()
   if (!isHandedOver) log.warn({ event: 'hand_over_incomplete' }, HAND_OVER_INCOMPLETE)
   driver.stop()
@@ -238,11 +249,16 @@ function credentialFiles(options: NodeOptions): CredentialFiles {
 
 /** What has to be closed when the node stops, or when its start fails. */
 class OpenComponents {
-  readonly #components: { close(): unknown }[] = []
+  #components: { close(): unknown }[] = []
 
   add<Component extends { close(): unknown } | undefined>(component: Component): Component {
     if (component !== undefined) this.#components.push(component)
     return component
+  }
+
+  /** Another owner closes this component. */
+  release(component: { close(): unknown }): void {
+    this.#components = this.#components.filter((other) => other !== component)
   }
 
   /** Closes all at the same time, so that a slow disk does not keep the links to peers open. */

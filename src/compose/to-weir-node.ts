@@ -35,8 +35,7 @@ export type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedPr
 
 /** The library: what a program sees of the components of its node. */
 export function toWeirNode(runs: NodeRuns): NodeWithBook {
-  const checks = () => runs.current.checks
-  const status = () => runs.current.runtime.status
+  const { checks, status, listeners } = runs.current.protocols
   const fieldWarnings = new FieldWarnings('node.check', CHECK_FIELDS, CHECK_WORDS)
   const examine = (request: RuleCheck | JointCheck) => {
     fieldWarnings.examine(request)
@@ -45,26 +44,24 @@ export function toWeirNode(runs: NodeRuns): NodeWithBook {
   }
   // Programs treat a rejection as an error in their own call. So the library reports overload as a
   // denied check, as it does for a full table.
-  const refuse = (input: CheckInput) => overloadedAnswer(status().name, status().book, input)
+  const refuse = (input: CheckInput) => overloadedAnswer(status.name, status.book, input)
   const check = (input: CheckInput) => {
-    const result = checks().check(input)
+    const result = checks.check(input)
     if (result === OVERLOADED_REJECTION) return refuse(input)
     return result instanceof Promise ? result : yieldIfFallback(result)
   }
   return {
     get name() {
-      return status().name
+      return status.name
     },
     get book() {
-      return status().book
+      return status.book
     },
     get app() {
-      runs.isPinned = true
-      return runs.current.listeners.app
+      return listeners.app
     },
     get admin() {
-      runs.isPinned = true
-      return runs.current.listeners.admin
+      return listeners.admin
     },
     get peerAddresses() {
       return runs.current.peerAddresses
@@ -76,27 +73,26 @@ export function toWeirNode(runs: NodeRuns): NodeWithBook {
     checkRequest: (facts: RequestFacts, cost) => check({ facts, cost }),
     async reserve(request: RuleCheck | JointCheck, forMs?: number) {
       examine(request)
-      const result = await checks().reserve(request, forMs)
+      const result = await checks.reserve(request, forMs)
       if (result !== OVERLOADED_REJECTION) return yieldIfFallback(result)
       return { type: 'reserved', answer: refuse(request), expiresInMs: 0 }
     },
     settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
-      checks().settle(id, cost).then(yieldIfFallback),
+      checks.settle(id, cost).then(yieldIfFallback),
     adjust(action, request: RuleCheck) {
-      const result = checks().adjust(action, request)
+      const result = checks.adjust(action, request)
       return result instanceof Promise || result.type === 'rejected'
         ? result
         : yieldIfFallback(result)
     },
-    usage: (request: UsageRequest) => checks().usage(request),
+    usage: (request: UsageRequest) => checks.usage(request),
     report: (report) => runs.current.control.adaptiveLimits.report(report),
     noteUntrustedProxy: () => runs.current.metrics.untrustedProxyRequests.inc(1),
     reload: (rules) => runs.afterRestart(({ control }) => control.reloader.reload(rules)),
-    readiness: () =>
-      runs.isRestarting ? { ready: false, state: 'joining' } : status().readiness(),
-    cluster: () => status().cluster(),
-    status: () => status().node(),
-    inspect: (rule, key, descriptor) => status().inspect(rule, key, descriptor),
+    readiness: () => status.readiness(),
+    cluster: () => status.cluster(),
+    status: () => status.node(),
+    inspect: (rule, key, descriptor) => status.inspect(rule, key, descriptor),
     forget: (member) => runs.current.runtime.clusterAdmin.forget(member),
     join: (address) => runs.current.runtime.clusterAdmin.join(address),
     listen: (address) => runs.listen('listen', address),

@@ -6,7 +6,7 @@ import type { EnvoySettings } from './envoy/settings.ts'
 import { buildAdminServer } from './http/admin-server.ts'
 import { buildDataServer, type DataServerOptions } from './http/data-server.ts'
 import { closeServer } from './http/draining.ts'
-import type { ProtocolDependencies, ProtocolServer } from './protocol-server.ts'
+import { forEachRun, type ProtocolDependencies, type ProtocolServer } from './protocol-server.ts'
 import { type Certificate, TLS_LISTENERS, type TlsListener } from './server/auth/certificate.ts'
 import type { Credentials } from './server/auth/credentials.ts'
 import type { DataAccess } from './server/auth/data-auth.ts'
@@ -123,7 +123,7 @@ export class Listeners {
       certificate === undefined ? this.admin : this.#buildAdminServer(certificate),
       address,
     )
-    this.#dependencies.overview.showAdminUrl(url)
+    forEachRun(this.#dependencies, () => this.#dependencies.overview.showAdminUrl(url))
     return url
   }
 
@@ -220,7 +220,14 @@ export class Listeners {
   #buildAdminServer(certificate: Certificate | undefined): FastifyInstance {
     const { adminTokens: tokens } = this.#credentials
     const current = tokens && (() => this.#credentials.adminTokens ?? tokens)
-    return buildAdminServer(this.#dependencies, { tokens: current, certificate })
+    const admin = buildAdminServer(this.#dependencies, { tokens: current, certificate })
+    // A change would be lost with a run that is being replaced.
+    admin.addHook('onRequest', ({ method }, _reply, done) => {
+      const restart = method === 'GET' ? undefined : this.#dependencies.runs?.restart()
+      if (restart === undefined) done()
+      else void restart.then(() => done())
+    })
+    return admin
   }
 
   /** Unix sockets do not use TLS: their file permissions say who may connect. */

@@ -14,6 +14,19 @@ export interface ProtocolDependencies extends AdminServerDependencies {
   readonly log?: Logger
   /** The open streams of Envoy's quota protocol, which operators see. */
   readonly quotaStreams: Set<QuotaStreamView>
+  /** Absent: the node never starts again within its process. */
+  readonly runs?: {
+    /** Calls the listener now, and whenever a new run has taken over. */
+    forEach(listener: () => void): void
+    /** Resolves when the restart that is under way has ended. */
+    restart(): Promise<unknown> | undefined
+  }
+}
+
+/** For what a server registers with the parts of a run. */
+export function forEachRun({ runs }: ProtocolDependencies, listener: () => void): void {
+  if (runs === undefined) listener()
+  else runs.forEach(listener)
 }
 
 /** A server for another protocol than that of the data and admin servers. */

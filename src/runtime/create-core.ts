@@ -1,10 +1,16 @@
 import { randomInt } from 'node:crypto'
 import type { Libp2pTransport } from '../../cluster/libp2p/transport.ts'
+import { CLOCK_AHEAD_MS_MAX, START_AHEAD_MS_MAX } from '../../cluster/membership/clock-offsets.ts'
 import { seededRandom } from '../../cluster/random.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
 import { FANOUT, FORGET_AFTER_MS, GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { Transport } from '../../cluster/transport.ts'
-import { INCARNATION_RANDOM_BITS, incarnationAt, type NodeId } from '../../crdt/node-id.ts'
+import {
+  INCARNATION_RANDOM_BITS,
+  incarnationAt,
+  type NodeId,
+  startOfIncarnation,
+} from '../../crdt/node-id.ts'
 import { assertAddressLength } from '../base/options/assert-node-options.ts'
 import type { ClusterOptions } from '../base/options/cluster-options.ts'
 import { withInternalRules } from '../core/limiter/adjustments/settlement.ts'
@@ -26,8 +32,12 @@ interface CoreNodeOptions {
   readonly isWorker?: boolean | undefined
 }
 
-/** Creates the state machine of a node, with a new incarnation. */
-export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
+/** Creates the state machine of a node, with a new incarnation. `formerIncarnation`: of the last run in this process. */
+export function createCoreNode(
+  options: CoreNodeOptions,
+  nowMs: number,
+  formerIncarnation = 0,
+): Node {
   const { name, book, transport, cluster, hashKey, keysMax } = options
   const { gossipIntervalMs = GOSSIP_INTERVAL_MS, fanout = FANOUT } = cluster
   const joinsCluster = (cluster.seeds ?? []).length > 0
@@ -38,7 +48,7 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
       self: {
         id: transport?.self ?? (name as NodeId),
         name,
-        incarnation: incarnationAt(nowMs, randomInt(2 ** INCARNATION_RANDOM_BITS)),
+        incarnation: nextIncarnation(formerIncarnation, nowMs),
         refutation: 0,
         state: 'joining',
         addresses: (transport?.addresses ?? []).map(assertAddressLength),
@@ -73,6 +83,14 @@ export function createCoreNode(options: CoreNodeOptions, nowMs: number): Node {
     seededRandom(randomInt(2 ** 32)),
     nowMs,
   )
+}
+
+/** Peers may have taken a former start that lies a little in the future, and would refuse an earlier one. */
+function nextIncarnation(former: number, nowMs: number): number {
+  const afterMs = startOfIncarnation(former) + 1
+  const mayBeKnown = afterMs <= nowMs + START_AHEAD_MS_MAX + CLOCK_AHEAD_MS_MAX
+  const startMs = mayBeKnown ? Math.max(nowMs, afterMs) : nowMs
+  return incarnationAt(startMs, randomInt(2 ** INCARNATION_RANDOM_BITS))
 }
 
 /** Whether the ring has a member besides this node and the other workers of its host. */

@@ -252,6 +252,11 @@ export class Driver implements LimiterBackend {
     return this.#clockFollower.errorMs
   }
 
+  /** The time with which the next run begins. */
+  get rightTimeMs(): number {
+    return this.timeMs() + this.#clockFollower.behindMs
+  }
+
   /** See `ClockFollower.needsRestart`. */
   get needsRestart(): boolean {
     return this.#clockFollower.needsRestart

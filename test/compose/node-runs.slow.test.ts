@@ -1,15 +1,26 @@
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { pino } from 'pino'
-import { afterEach, expect, test, vi } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import type { Answer } from '../../src/core/limiter/check.ts'
+import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
+import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
+import { fetchJson, sendJson } from '../support/http/json-requests.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
+import { RedisClient } from '../support/redis/redis-client.ts'
 
 const nodes = nodesToClose()
 const PATIENT = { timeout: PATIENCE_MS }
 const rulesOf = (name: string) => [{ name, limits: [{ rate: '5/d' }] }]
 const OPTIONS = { rules: rulesOf('first'), cluster: { listen: ['127.0.0.1:0'] } }
+const CALLER_RULES = [
+  ...rulesOf('first'),
+  { name: 'envoy', match: { domain: 'shop' }, key: '{descriptor.user}', limits: [{ rate: '5/d' }] },
+  { name: 'redis', limits_from_request: true, limits: [{ rate: '5/d' }] },
+]
+const ANY = '127.0.0.1:0'
+const DAY_MS = 86_400_000
 const rightNow = () => Math.floor(performance.timeOrigin + performance.now())
 
 afterEach(() => vi.restoreAllMocks())
@@ -19,13 +30,13 @@ function setWallClock(offsetMs: number): void {
 }
 
 /** An embedded node that starts with a wrong wall clock, and joins a peer that has the right time. */
-async function joinWithClock(offsetMs: number) {
-  const peer = await nodes.create({ ...OPTIONS, clock: { nowMs: rightNow } })
+async function joinWithClock(offsetMs: number, rules: NodeOptions['rules'] = OPTIONS.rules) {
+  const peer = await nodes.create({ ...OPTIONS, rules, clock: { nowMs: rightNow } })
   const events: string[] = []
   const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
   setWallClock(offsetMs)
   const cluster = { ...OPTIONS.cluster, seeds: peer.peerAddresses }
-  const node = nodes.push(await createNode({ ...OPTIONS, cluster, log }))
+  const node = nodes.push(await createNode({ ...OPTIONS, rules, cluster, log }))
   await expect.poll(() => events, PATIENT).toContain('peer_refused')
   return { peer, node, events }
 }
@@ -45,14 +56,68 @@ test('a node that starts again keeps its addresses and its reloaded rules', asyn
   await expect.poll(async () => (await fetch(`${url}/readyz`)).status, PATIENT).toBe(200)
 })
 
-test('a member starts again if its time is far ahead of its wall clock and its peers', async () => {
-  const { peer, node, events } = await joinWithClock(10_000)
+test('a node whose clock is 30 s ahead joins with the time of its cluster', async () => {
+  const { peer, node, events } = await joinWithClock(30_000)
   await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
-  setWallClock(0)
-  await expect.poll(() => events, PATIENT).toContain('restarting')
-  await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
-  expect(node.status().clockErrorMs).toBeGreaterThan(-1_000)
+  expect(events.filter((event) => event === 'restarting')).toHaveLength(1)
+  await expect.poll(() => node.status().clockErrorMs, PATIENT).toBeGreaterThan(25_000)
 })
+
+/** Calls each function again and again until `isOver`. Returns how often each one has returned true. */
+function countUntil(isOver: () => boolean, calls: readonly (() => Promise<boolean>)[]) {
+  return Promise.all(
+    calls.map(async (call) => {
+      let count = 0
+      for (; !isOver(); await setTimeout(5)) if (await call()) count += 1
+      return count
+    }),
+  )
+}
+
+test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
+  'no caller notices that a clock which was wrong by %i ms is corrected',
+  async (offsetMs) => {
+    const { peer, node, events } = await joinWithClock(offsetMs, CALLER_RULES)
+    const [url, adminUrl] = [await node.listen(ANY), await node.listenAdmin(ANY)]
+    const envoy = new RateLimitClient(await node.listenRls(ANY))
+    onTestFinished(() => envoy.close())
+    const redis = await RedisClient.open(await node.listenRedis(ANY))
+    const block = { rule: 'first', key: 'blocked', limits: [{ rate: '0/s' }] }
+    expect((await sendJson(`${adminUrl}/api/v1/rate-limits`, block)).ok).toBe(true)
+    const isAllowed = async (key: string) => {
+      const answer = await node.check({ rule: 'first', key })
+      return answer.type === 'answer' && answer.allowed
+    }
+    const calls = [
+      () => isAllowed('library'),
+      async () => {
+        const response = await sendJson(`${url}/v1/check`, { rule: 'first', key: 'http' })
+        expect(response.headers.get('connection')).not.toBe('close')
+        return ((await response.json()) as Answer).allowed
+      },
+      async () => {
+        const descriptors = [{ entries: [{ key: 'user', value: 'envoy' }] }]
+        const result = await envoy.call({ domain: 'shop', descriptors })
+        expect(result.error).toBeUndefined()
+        return !JSON.stringify(result).includes('OVER_LIMIT')
+      },
+      async () => ((await redis.send('CL.THROTTLE redis 4 5 86400')) as number[])[0] === 0,
+      () => isAllowed('blocked'),
+    ]
+    let isOver = false
+    const counts = countUntil(() => isOver, calls)
+    await setTimeout(200)
+    setWallClock(0)
+    await expect.poll(() => events, PATIENT).toContain('restarting')
+    await expect.poll(() => activeMembers(peer) + activeMembers(node), PATIENT).toBe(4)
+    await setTimeout(200)
+    isOver = true
+    expect(await counts).toEqual([5, 5, 5, 5, 0])
+    expect(
+      (await fetchJson<{ members: unknown[] }>(`${adminUrl}/api/v1/cluster`)).members,
+    ).toHaveLength(2)
+  },
+)
 
 test('while a node starts again, no answer is exact, and no reload is lost', async () => {
   const { node, events } = await joinWithClock(3_600_000)
@@ -84,11 +149,15 @@ test('a node that is closed while it starts again stays closed', async () => {
   await expect(fetch(`${url}/livez`)).rejects.toThrow()
 })
 
-test('a node keeps the server to which a program has added routes', async () => {
-  const { node, events } = await joinWithClock(3_600_000)
+test('a node that starts again keeps the routes that a program has added, and a check that waits', async () => {
+  const rules = [{ name: 'first', limits: [{ rate: '1/4s' }] }]
+  const { node, events } = await joinWithClock(3_600_000, rules)
   node.app.get('/own', async () => 'own')
+  await node.check({ rule: 'first', key: 'a' })
+  const held = node.check({ rule: 'first', key: 'a', wait: true, maxWaitMs: 60_000 })
   setWallClock(0)
-  await expect.poll(() => events, PATIENT).toContain('clock_ahead')
-  expect(events).not.toContain('restarting')
-  expect([node.readiness().ready, (await node.app.inject('/own')).body]).toEqual([false, 'own'])
+  await expect.poll(() => events, PATIENT).toContain('restarting')
+  expect(await held).toMatchObject({ allowed: true })
+  await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
+  expect((await node.app.inject('/own')).body).toBe('own')
 })

@@ -1,4 +1,4 @@
-import type { ProtocolDependencies, ProtocolServer } from '../protocol-server.ts'
+import { forEachRun, type ProtocolDependencies, type ProtocolServer } from '../protocol-server.ts'
 import type { Certificate } from '../server/auth/certificate.ts'
 import { type DataAccess, DataAuth } from '../server/auth/data-auth.ts'
 import { EnvoyLimits } from './envoy-limits.ts'
@@ -26,7 +26,10 @@ export function openEnvoy(
     { core: driver.core, driver, metrics: metrics.quotas, keyInsight, isShadow, warn },
     quotaStreams,
   )
-  driver.onTick((nowMs) => quotas.tick(nowMs))
+  forEachRun(dependencies, () => {
+    quotas.continueWith(driver.core)
+    driver.onTick((nowMs) => quotas.tick(nowMs))
+  })
   const { lateCallers } = shedding
   const isDraining = () => draining.active
   const connectionAge = {

@@ -1,22 +1,22 @@
 import type { Logger } from 'pino'
-import { START_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
-import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import type { Node } from '../../core/node/node.ts'
 import type { Clock } from './clock.ts'
 
 const COMPARE_EVERY_MS = 1_000
-/** Larger errors are logged. Peers reject counts that are further in the future than this. */
+/** Larger errors are logged. */
 const LOGGED_MS = 1_000
 /** A member that is further ahead would need over four minutes to slow down to the right time. */
 const AHEAD_MS_MAX = 5_000
 
-/** Keeps the time of a node close to the wall clock, and reports errors. */
+/** Keeps the time of a node close to the right time, and reports errors. */
 export class ClockFollower {
   readonly #clock: Clock
   readonly #node: Node
   readonly #log: Logger
   #nextMs = Number.NEGATIVE_INFINITY
   #isAhead = false
+  #isOutvoted = false
+  #wasWrong = false
   #jumpedMs = 0
   /**
    * Whether only a new start can correct the node. Its time cannot go back, and its incarnation has the
@@ -35,6 +35,11 @@ export class ClockFollower {
     return this.#clock.errorMs ?? 0
   }
 
+  /** The same for the right time, on which the members agree. */
+  get behindMs(): number {
+    return this.#clock.behindMs ?? this.errorMs
+  }
+
   /**
    * Call it at every tick, before anything else reads the time. Returns by how much the time jumps.
    */
@@ -49,33 +54,39 @@ export class ClockFollower {
       this.#log.warn({ event: 'clock_corrected', byMs: jumpMs }, message)
     }
     this.#logIfAhead()
+    this.#logIfOutvoted()
     this.#jumpedMs += jumpMs
     const isWrong = this.#isRefusedForFormerClock() || this.#isFarAheadOfAll()
-    this.needsRestart = isWrong && !this.#wouldOutdateNextStart()
+    // Peers whose heartbeats were late look behind, so their word has to hold twice.
+    this.needsRestart = isWrong && (this.#wasWrong || this.behindMs === this.errorMs)
+    this.#wasWrong = isWrong
     return jumpMs
   }
 
-  /** Each restart needs another change of the wall clock, so there is no loop. */
+  /** Each restart needs another change of the right time, so there is no loop. */
   #isRefusedForFormerClock(): boolean {
     const { isRefusedOnLinks } = this.#node.replica.refusals
-    return isRefusedOnLinks && Math.abs(this.errorMs + this.#jumpedMs) > LOGGED_MS
+    return isRefusedOnLinks && Math.abs(this.behindMs + this.#jumpedMs) > LOGGED_MS
   }
 
-  /** The peers refuse the counts of such a member. */
+  /** Such a node refills each key that it takes over. */
   #isFarAheadOfAll(): boolean {
-    return this.errorMs < -AHEAD_MS_MAX && this.#node.replica.clockOffsets.areAhead(this.errorMs)
+    return this.behindMs < -AHEAD_MS_MAX && this.#node.replica.clockOffsets.areAhead(this.behindMs)
   }
 
-  /** Peers take a start that lies a little in the future, also while the node stops, and then refuse an earlier one. */
-  #wouldOutdateNextStart(): boolean {
-    const startMs = startOfIncarnation(this.#node.replica.membership.self.incarnation)
-    const aheadMs = startMs - (this.#clock.nowMs() + this.errorMs)
-    return aheadMs >= 0 && aheadMs <= 2 * START_AHEAD_MS_MAX
+  #logIfOutvoted(): void {
+    const wasOutvoted = this.#isOutvoted
+    this.#isOutvoted = this.behindMs !== this.errorMs
+    if (!this.#isOutvoted || wasOutvoted) return
+    this.#log.warn(
+      { event: 'clock_corrected', byMs: this.behindMs - this.errorMs },
+      'the wall clock differs from those of the other nodes, and this node keeps their time: synchronise the clocks',
+    )
   }
 
   #logIfAhead(): void {
     const wasAhead = this.#isAhead
-    this.#isAhead = this.errorMs < -LOGGED_MS
+    this.#isAhead = Math.max(this.errorMs, this.behindMs) < -LOGGED_MS
     if (!this.#isAhead || wasAhead) return
     this.#log.warn(
       { event: 'clock_ahead', byMs: -this.errorMs },

@@ -14,12 +14,7 @@ const RULES = 'version: 1\nrules: [{ name: login, limits: [{ rate: 5/d }] }]\n'
 const WRONG_CLOCK = new URL('../../support/processes/wrong-clock.mjs', import.meta.url)
 const YEAR_MS = 365 * 86_400_000
 
-/** The addresses of a node are closed for a moment while it starts again. */
-const isReady = ({ url }: RealNode) =>
-  fetch(`${url}/readyz`).then(
-    ({ ok }) => ok,
-    () => false,
-  )
+const isReady = async ({ url }: RealNode) => (await fetch(`${url}/readyz`)).ok
 const check = ({ url }: RealNode, key: string, cost = 1) =>
   fetchJson<Answer>(`${url}/v1/check`, { rule: 'login', key, cost })
 

@@ -5,8 +5,8 @@ import { type QuotaDependencies, StreamQuotas } from './stream-quotas.ts'
 
 /** Answers Envoy's quota protocol by the rules of a node. */
 export class Quotas implements QuotaService {
-  readonly #dependencies: QuotaDependencies
-  readonly #streams = new Set<StreamQuotas>()
+  #dependencies: QuotaDependencies
+  readonly #streams = new Map<QuotaStream, StreamQuotas>()
   readonly #shownStreams: Set<QuotaStreamView>
   #tickedMs = Number.NEGATIVE_INFINITY
 
@@ -17,19 +17,32 @@ export class Quotas implements QuotaService {
   }
 
   open(stream: QuotaStream): QuotaSession {
+    this.#begin(stream)
+    return {
+      onReport: (report) => this.#streams.get(stream)?.onReport(report),
+      onClose: () => this.#streams.get(stream)?.onClose(),
+    }
+  }
+
+  /** The streams stay open when the node starts again. The next report of each Envoy opens its buckets anew. */
+  continueWith(core: QuotaDependencies['core']): void {
+    this.#dependencies = { ...this.#dependencies, core }
+    for (const stream of this.#streams.keys()) this.#begin(stream)
+  }
+
+  #begin(stream: QuotaStream): void {
     const quotas = new StreamQuotas(stream, this.#dependencies, (closed) => {
-      this.#streams.delete(closed)
+      this.#streams.delete(stream)
       this.#shownStreams.delete(closed)
     })
-    this.#streams.add(quotas)
+    this.#streams.set(stream, quotas)
     this.#shownStreams.add(quotas)
-    return quotas
   }
 
   /** Call it at every tick. */
   tick(nowMs: number): void {
     if (Math.abs(nowMs - this.#tickedMs) < IDLE_TICK_MS) return
     this.#tickedMs = nowMs
-    for (const stream of this.#streams) stream.tick()
+    for (const stream of this.#streams.values()) stream.tick()
   }
 }
