@@ -23,9 +23,15 @@ import {
 import { InFlightTable } from './in-flight-table.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
 import {
+  deadlineOf,
+  hedgeTimeMs,
+  needsRollCall,
+  nextAttemptMs,
+  type PendingForward,
+} from './pending-forward.ts'
+import {
   FORWARD_ATTEMPTS_MAX,
   FORWARD_STALE_MS,
-  FORWARD_TIMEOUT_MS_MIN,
   FORWARDS_PENDING_MAX,
   OWNERSHIP_TRANSFER_MS_MAX,
 } from './resource-limits.ts'
@@ -44,45 +50,11 @@ const LATE_PEER_MS = 250
 
 /** The time of a roll call has so many parts: one before each round, and as many for the answers to the last. */
 const ROUND_PARTS = 2 * ROLL_CALL_ROUNDS.length
-/** Shorter: healthy peers are taken for absent. */
-const ROLL_CALL_MS_MIN = FORWARD_TIMEOUT_MS_MIN
 
 /** Ids of checks start below it. Larger ones need more bytes. */
 const FIRST_ID_MAX = 2 ** 31
 /** The time that a peer needs to send its reply, beyond that of its fastest one. */
 const REPLY_MS = 2
-
-interface PendingForward {
-  readonly check: InFlightCheck
-  readonly target: NodeId
-  readonly sentMs: number
-  deadlineMs: number
-  /** See `ForwardedCheck`. */
-  readonly validForMs: number | undefined
-  /**
-   * When a second node is asked as well. Infinite if `deadlineMs` is before the deadline of the
-   * client, because another node is then asked at `deadlineMs`. Afterwards: when `target` is too
-   * late.
-   */
-  hedgeMs: number
-  isHedged: boolean
-  /** See `Forwarder.#isLate`. Further stalls do not extend the deadline then. */
-  readonly isSenderLate: boolean
-  /** How many attempts its timeout uses up. */
-  attempts: number
-  /** When the next round of its roll call is due, and how many there have been. */
-  rollCallMs: number
-  rounds: number
-  /** Whether another node was asked first. */
-  readonly isSecond: boolean
-  /**
-   * True if the target is not the owner, and may pass the check on to it. The latency then includes
-   * a second hop, and says nothing about the target.
-   */
-  readonly isRelayed: boolean
-  /** The span of this attempt. Undefined if the check is not traced. */
-  readonly trace: TraceContext | undefined
-}
 
 /** The peers that may decide a check in place of its owner, in their order. */
 type Candidates = (check: InFlightCheck, nowMs: number) => readonly NodeId[]
@@ -571,33 +543,6 @@ function hopsAtTarget({ inRegion, triedNodes, hops, undoesOwnCheck }: InFlightCh
   return triedNodes.length > 0 || undoesOwnCheck ? HOPS_MAX : hops + 1
 }
 
-/**
- * Whether the target is not the first node to be silent, and a further attempt can follow. A late
- * node has only one attempt after the owner's.
- */
-function needsRollCall({ check, attempts, isRelayed, hedgeMs }: PendingForward): boolean {
-  const tried = check.triedNodes.length
-  if (tried + attempts >= FORWARD_ATTEMPTS_MAX || check.undoesOwnCheck) return false
-  if (check.forwardedBy !== undefined || check.inRegion === 'allotment') return false
-  return tried > 0 || isRelayed || (attempts > 1 && hedgeMs === Number.POSITIVE_INFINITY)
-}
-
-/** When the next node is asked. If a client leaves no time for a roll call, only later checks gain from it. */
-function nextAttemptMs({ sentMs, deadlineMs, hedgeMs, isHedged }: PendingForward): number {
-  const isInTime = !isHedged && hedgeMs - sentMs >= ROLL_CALL_MS_MIN
-  return isInTime ? Math.min(deadlineMs, hedgeMs) : deadlineMs
-}
-
 function isLate(health: PeerHealth | undefined, withinMs: number, nowMs: number): boolean {
   return health !== undefined && nowMs < health.lateUntilMs && withinMs / 2 <= health.silentMs
-}
-
-function deadlineOf({ deadline }: InFlightCheck): number {
-  return deadline?.atMs ?? Number.POSITIVE_INFINITY
-}
-
-/** Returns `PendingForward.hedgeMs`: when half of the remaining time has passed. */
-function hedgeTimeMs({ deadline }: InFlightCheck, timeoutAtMs: number, nowMs: number): number {
-  if (deadline === undefined || timeoutAtMs < deadline.atMs) return Number.POSITIVE_INFINITY
-  return (nowMs + deadline.atMs) / 2
 }

@@ -106,8 +106,8 @@ export const CHANGED_LIMITS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/tables/persisted-rules.ts',
-        find: 'if (!hasSlowLimit(store)) continue',
-        replace: 'if (!hasSlowLimit(store) || rule.isInternal) continue',
+        find: '({ store }) => hasSlowLimit(store)',
+        replace: '({ rule, store }) => hasSlowLimit(store) && !rule.isInternal',
       },
     ],
     scenarios: ['whole-cluster-restart-own-limits'],

@@ -2,7 +2,6 @@ import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts
 import { startOfIncarnation } from '../../../crdt/node-id.ts'
 import { sliceAt } from '../../../crdt/sliced-counter.ts'
 import { OWN_ACTORS } from '../../../src/core/limiter/store/actor-table.ts'
-import { latestSlice } from '../../../src/core/limiter/sync/future-counts.ts'
 import { sliceTokensMax } from '../model/count-retention.ts'
 import type { HeldKey } from '../model/key-sample.ts'
 import { opensOnFirstHit } from '../model/meter.ts'
@@ -14,7 +13,7 @@ import type { Oracle } from '../oracle.ts'
  *
  * - a count above B + R·slice plus the refunds in that slice: no decider can admit more in one
  *   slice. A process that has taken penalties or reports has several actors, each with such a count
- * - a slice after the `latestSlice` by the node's clock
+ * - a slice that begins further ahead of the node's clock than `aheadMsMax`
  *
  * A slice that began before the node started, or while nodes had different versions of any rule, has no
  * maximum: a higher limit may have applied, and without that count the node would admit the tokens again.
@@ -66,7 +65,7 @@ function implausibleCount(
   acceptsAnyCount: boolean,
 ): string | undefined {
   const { limit, nowMs, oldestSlice, newestSlice, counts } = held
-  const latest = latestSlice(limit, nowMs)
+  const latest = sliceAt(limit, nowMs + aheadMsMax(limit))
   if (newestSlice > latest)
     return `slice ${newestSlice}, ${newestSlice - latest} later than the newest valid one`
   if (acceptsAnyCount) return undefined
@@ -91,4 +90,9 @@ function implausibleCount(
     return `${tokens[at]} by ${node} in slice ${oldestSlice + at}, more than ${actors * maxIn(at)}`
   }
   return undefined
+}
+
+/** As long as a limit keeps its counts, but at most a day, and five minutes for a fast bucket. */
+function aheadMsMax({ slices, sliceMs, drainPerMs }: HeldKey['limit']): number {
+  return Math.max(Math.min(slices * sliceMs, 86_400_000), drainPerMs > 0 ? 300_000 : 0)
 }

@@ -56,7 +56,7 @@ export const exactAdmissions: Oracle = {
   invariant: 50,
   name: 'exact admissions keep to the limit',
   watch(context) {
-    const { world, experiment, timeline, model, judges, report } = context
+    const { experiment, timeline, model, judges, report } = context
     const slackMs = slackMsOf(experiment)
     const losses = new Losses(context)
     const uses = new Map<string, { sinceMs: number; limits: readonly ExactUse[] }>()

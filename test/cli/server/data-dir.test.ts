@@ -7,13 +7,13 @@ import { defaultDataDir } from '../../../src/cli/server/default-data-dir.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 describe('the default data directory', () => {
-  const HOME = '/home/ada'
+  const HOME = '/home-folder'
 
   test.for([
-    ['linux', {}, '/home/ada/.local/state'],
-    ['darwin', {}, '/home/ada/Library/Application Support'],
+    ['linux', {}, '/home-folder/.local/state'],
+    ['darwin', {}, '/home-folder/Library/Application Support'],
     ['darwin', { XDG_STATE_HOME: '/state' }, '/state'],
-    ['linux', { XDG_STATE_HOME: 'relative' }, '/home/ada/.local/state'],
+    ['linux', { XDG_STATE_HOME: 'relative' }, '/home-folder/.local/state'],
     ['linux', { STATE_DIRECTORY: '/var/lib/a:/var/lib/b' }, '/var/lib/a'],
   ] as const)('on %s with %j is below %s', ([platform, variables, parent]) => {
     const folder = defaultDataDir({ listen: ['127.0.0.1:8080'] }, { HOME, ...variables }, platform)
