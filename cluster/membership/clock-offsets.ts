@@ -111,6 +111,11 @@ export class ClockOffsets {
       window.offsetMsMax -= byMs
       window.previousOffsetMsMax -= byMs
     }
+    this.shiftVotes(byMs)
+  }
+
+  /** This node's time has moved against all others; negative: it has run slower. A silent peer renews no vote. */
+  shiftVotes(byMs: number): void {
     for (const [peer, { atMs, timeMs, wallMs }] of this.#votes)
       this.#votes.set(peer, { atMs: atMs + byMs, timeMs: timeMs - byMs, wallMs: wallMs - byMs })
   }

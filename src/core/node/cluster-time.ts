@@ -12,6 +12,7 @@ import type { AskCluster, DisciplinedClock } from './disciplined-clock.ts'
 export class ClusterTime {
   readonly #replica: Replica
   #wallAheadMs = 0
+  #slowedMs = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
@@ -23,8 +24,11 @@ export class ClusterTime {
   }
 
   /** Call it about once a second, before anything else reads the time. Returns by how much the time jumps. */
-  follow(clock: Partial<Pick<DisciplinedClock, 'follow' | 'errorMs'>>): number {
+  follow(clock: Partial<Pick<DisciplinedClock, 'follow' | 'errorMs' | 'slowedMs'>>): number {
     const { clockOffsets, heartbeats } = this.#replica
+    const slowedMs = Math.round(clock.slowedMs ?? 0)
+    if (slowedMs > this.#slowedMs) clockOffsets.shiftVotes(this.#slowedMs - slowedMs)
+    this.#slowedMs = slowedMs
     const jumpMs = clock.follow?.((behindMs) => clockOffsets.areAhead(behindMs), this.#ask) ?? 0
     if (jumpMs > 0) clockOffsets.onClockJump(jumpMs)
     this.#wallAheadMs = clock.errorMs ?? 0

@@ -51,6 +51,8 @@ export class DisciplinedClock {
   #anchorMs: number
   #errorMs = 0
   #behindMs = 0
+  /** `slowedMs` at `#anchorMs`. */
+  #slowedMs = 0
   /** Comparisons in a row that have found this clock behind. */
   #comparisonsBehind = 0
 
@@ -75,6 +77,11 @@ export class DisciplinedClock {
     return this.#behindMs
   }
 
+  /** How much time this clock has lost in all, by running slower. */
+  get slowedMs(): number {
+    return this.#slowedAt(this.#monotonic.now())
+  }
+
   /**
    * Compares this clock with the wall clock. Call it about once a second. `isConfirmed`: whether the
    * clocks of peers are ahead by this time, too. Returns by how much the time jumps.
@@ -92,6 +99,7 @@ export class DisciplinedClock {
     const jumpMs = isCertain ? behindMs : 0
     const rate = behindMs < -TOLERANCE_MS ? SLOW_RATE : 1
     if (jumpMs > 0 || rate !== this.#rate) {
+      this.#slowedMs = this.#slowedAt(monotonicMs)
       this.#anchorMs = monotonicMs
       this.#timeMs = nowMs + jumpMs
       this.#rate = rate
@@ -100,6 +108,10 @@ export class DisciplinedClock {
     this.#errorMs = errorMs - jumpMs
     this.#behindMs = behindMs - jumpMs
     return jumpMs
+  }
+
+  #slowedAt(monotonicMs: number): number {
+    return this.#slowedMs + (monotonicMs - this.#anchorMs) * (1 - this.#rate)
   }
 
   #exactMs(monotonicMs: number): number {

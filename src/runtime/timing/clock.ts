@@ -8,6 +8,7 @@ export interface Clock {
   follow?(isConfirmed: (behindMs: number) => boolean, askCluster?: AskCluster): number
   readonly errorMs?: number
   readonly behindMs?: number
+  readonly slowedMs?: number
 }
 
 /** The clock of one node, which makes it follow the wall clock. `startMs`: its first time, if that is known better. */

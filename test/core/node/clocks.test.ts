@@ -135,6 +135,16 @@ test.each([2, 3, 12])('%i nodes follow if most of their wall clocks are set forw
   for (const id of cluster.ids) expect(Math.abs(cluster.aheadMs(id) - DAY_MS)).toBeLessThan(100)
 })
 
+test('a node that is cut off while it slows down stops at the right time', () => {
+  const cluster = settledCluster({ hasWallClocks: true })
+  cluster.advance(2_000)
+  for (const id of cluster.ids) cluster.clockOffsetsMs.set(id, -3_000)
+  cluster.advance(5_000)
+  for (const id of [n1, n2]) cluster.network.cut(id, n3)
+  cluster.advance(5 * MINUTE_MS)
+  expect(Math.abs(cluster.aheadMs(n3) + 3_000)).toBeLessThan(200)
+})
+
 describe('a cluster keeps its counts and debts while its nodes are replaced', () => {
   const SEPTEMBER_2039_MS = 2 ** 41
   test.each([
