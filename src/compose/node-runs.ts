@@ -26,7 +26,7 @@ export interface Run {
 /** The method of `Listeners` that opens a server. */
 export type ListenerKind = Extract<keyof Listeners, `listen${string}`>
 
-/** The pause after a run could not be opened, for example because its rules file is invalid by now. */
+/** The pause after a run could not be opened, for example because another program has taken its peer port. */
 const RETRY_MS = 5_000
 
 /**

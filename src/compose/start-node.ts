@@ -3,7 +3,7 @@ import { type Logger, pino } from 'pino'
 import { KEYS_MAX } from '../base/options/assert-node-options.ts'
 import { describeUnsupportedRuntime } from '../base/runtime.ts'
 import { openControl } from '../control/open-control.ts'
-import { readFirstRules } from '../control/reload/rules-reloader.ts'
+import { type FirstRules, readFirstRules } from '../control/reload/rules-reloader.ts'
 import type { KeyHash } from '../core/limiter/key-hash.ts'
 import { openInsight } from '../insight/open-insight.ts'
 import { Protocols, type RunParts } from '../protocols/open-protocols.ts'
@@ -18,7 +18,7 @@ import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
 import { openSnapshots } from '../runtime/snapshots/open-snapshots.ts'
 import { createWallClock } from '../runtime/timing/clock.ts'
-import type { RejectedRequests } from '../telemetry/metrics/rejected-requests.ts'
+import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { type KeyBequest, KeyChanges } from './cluster-key/key-changes.ts'
 import { readStoredHashes } from './cluster-key/stored-hashes.ts'
@@ -79,6 +79,7 @@ type RunOptions = NodeOptions & {
     readonly hashKey: KeyHash
     readonly incarnation: number
     readonly rightTimeMs: number
+    readonly rules: FirstRules
   }
 }
 
@@ -120,8 +121,10 @@ async function composeRun(
 
   // Files are read first, so that an error in them is found before a port is opened.
   const envoySettings = readNodeSettings(given)
-  const envoy = await openEnvoyConfig(given, envoySettings, log)
-  const rules = await readFirstRules(given.rules, { clock, log, mode, envoy })
+  const envoy = former ? undefined : await openEnvoyConfig(given, envoySettings, log)
+  const rules = former
+    ? { ...former.rules, readOptions: { ...former.rules.readOptions, clock } }
+    : await readFirstRules(given.rules, { clock, log, mode, envoy })
   const { book } = rules
   const credentials =
     former?.protocols.lasting.credentials ??
@@ -157,6 +160,7 @@ async function composeRun(
     isWaitOver,
   })
   const { driver, queries } = runtime
+  if (former) runtime.status.setRulesError(former.protocols.status.rulesError)
   const mayChangeCluster = () => mayLackKey === true && unprovenKey?.isProven === false
   const keyring = opened.add(network.followKeyring(queries, mayChangeCluster))
 
@@ -180,7 +184,7 @@ async function composeRun(
   )
 
   // All protocols and the library share one `Checks`.
-  const shedding = former?.protocols.lasting.shedding ?? openShedding(given, () => protocols.parts)
+  const shedding = former?.protocols.lasting.shedding ?? openShedding(given, metrics)
   const ofChecks = { driver, queries, reservationIds, metrics, tracing, shedding }
   const checks = new Checks({ ...ofChecks, observer: insight.keys })
   opened.add(followEnvoyConfig(options, control.reloader, log))
@@ -205,19 +209,19 @@ async function composeRun(
     driver.needsRestart && !given.clock ? 'the clock was corrected' : keyChanges?.restartReason
   const openNext = () => {
     const { incarnation } = replica.membership.self
-    const ended = { protocols, hashKey, incarnation, rightTimeMs: driver.rightTimeMs }
-    const next = { ...given, rules: control.reloader.source, former: ended }
+    const { source, inForce } = control.reloader
+    const { rightTimeMs } = driver
+    const ended = { protocols, hashKey, incarnation, rightTimeMs, rules: inForce }
+    const next = { ...given, rules: source, former: ended }
     return openRun(next, network.openAgain, keyChanges?.bequeath())
   }
   const actions = { restartReason, renewCredentials, close, openNext }
   return { runtime, control, metrics, protocols, peerAddresses, ...actions }
 }
 
-function openShedding({ tenantKey, ownProcess }: RunOptions, parts: () => RunParts): Shedding {
-  const countOverload: RejectedRequests['countOverload'] = (...reason) =>
-    parts().recorders.metrics.rejectedRequests.countOverload(...reason)
+function openShedding({ tenantKey, ownProcess }: RunOptions, metrics: Metrics): Shedding {
   // In a program of the user, a few requests may cause the lag.
-  return new Shedding({ countOverload }, tenantKey, ownProcess ? OVERLOAD_REQUESTS_MIN : 0)
+  return new Shedding(metrics.rejectedRequests, tenantKey, ownProcess ? OVERLOAD_REQUESTS_MIN : 0)
 }
 
 /** Answers the last checks, and hands the counts over. `protocols`: absent if they serve a next run. */

@@ -112,6 +112,7 @@ export class Protocols {
     const { recorders, runtime } = this.#parts
     const { driver, status } = runtime
     const { shedding } = this.lasting
+    shedding.countIn(recorders.metrics.rejectedRequests)
     shedding.lateCallers.watch({
       // A driver that has stopped has no further tick.
       overdueMs: () => (driver.isStopped ? 0 : driver.overdueMs),

@@ -1,14 +1,21 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import type { NodeRuns } from '../../src/compose/node-runs.ts'
+import { startNode } from '../../src/compose/start-node.ts'
 import type { Answer } from '../../src/core/limiter/check.ts'
-import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
+import type { NodeOptions, WeirNode } from '../../src/index.ts'
+import { freePorts } from '../chaos/free-ports.ts'
+import { ConfigServer } from '../support/envoy/config-server.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { fetchJson, sendJson } from '../support/http/json-requests.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { RedisClient } from '../support/redis/redis-client.ts'
+import { folderOfTest } from '../support/temporary-folder.ts'
 
 const nodes = nodesToClose()
 const PATIENT = { timeout: PATIENCE_MS }
@@ -30,15 +37,20 @@ function setWallClock(offsetMs: number): void {
 }
 
 /** An embedded node that starts with a wrong wall clock, and joins a peer that has the right time. */
-async function joinWithClock(offsetMs: number, rules: NodeOptions['rules'] = OPTIONS.rules) {
-  const peer = await nodes.create({ ...OPTIONS, rules, clock: { nowMs: rightNow } })
+async function joinWithClock(offsetMs: number, more: Partial<NodeOptions> = {}) {
+  const peer = await nodes.create({ ...OPTIONS, ...more, clock: { nowMs: rightNow } })
   const events: string[] = []
   const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
   setWallClock(offsetMs)
   const cluster = { ...OPTIONS.cluster, seeds: peer.peerAddresses }
-  const node = nodes.push(await createNode({ ...OPTIONS, rules, cluster, log }))
+  let runs!: Pick<NodeRuns, 'current'>
+  const node = nodes.push(
+    await startNode({ ...OPTIONS, ...more, cluster, log }, (_, ofNode) => {
+      runs = ofNode
+    }),
+  )
   await expect.poll(() => events, PATIENT).toContain('peer_refused')
-  return { peer, node, events }
+  return { peer, node, runs, events }
 }
 
 const activeMembers = (node: WeirNode) =>
@@ -77,7 +89,7 @@ function countUntil(isOver: () => boolean, calls: readonly (() => Promise<boolea
 test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
   'no caller notices that a clock which was wrong by %i ms is corrected',
   async (offsetMs) => {
-    const { peer, node, events } = await joinWithClock(offsetMs, CALLER_RULES)
+    const { peer, node, events } = await joinWithClock(offsetMs, { rules: CALLER_RULES })
     const [url, adminUrl] = [await node.listen(ANY), await node.listenAdmin(ANY)]
     const envoy = new RateLimitClient(await node.listenRls(ANY))
     onTestFinished(() => envoy.close())
@@ -120,13 +132,13 @@ test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
 )
 
 test('while a node starts again, no answer is exact, and no reload is lost', async () => {
-  const { node, events } = await joinWithClock(3_600_000)
-  const formerBook = bookOf(node)
+  const { node, runs, events } = await joinWithClock(3_600_000)
+  const former = runs.current
   setWallClock(0)
   while (!events.includes('restarting')) await setImmediate()
   const answers = new Set<string>()
   let reloaded: Promise<unknown> | undefined
-  while (bookOf(node) === formerBook) {
+  while (runs.current === former) {
     const answer = await node.check({ rule: 'first', key: 'a', cost: 0 })
     answers.add(answer.type === 'answer' ? answer.consistency : answer.code)
     await setImmediate()
@@ -151,7 +163,7 @@ test('a node that is closed while it starts again stays closed', async () => {
 
 test('a node that starts again keeps the routes that a program has added, and a check that waits', async () => {
   const rules = [{ name: 'first', limits: [{ rate: '1/4s' }] }]
-  const { node, events } = await joinWithClock(3_600_000, rules)
+  const { node, events } = await joinWithClock(3_600_000, { rules })
   node.app.get('/own', async () => 'own')
   await node.check({ rule: 'first', key: 'a' })
   const held = node.check({ rule: 'first', key: 'a', wait: true, maxWaitMs: 60_000 })
@@ -160,4 +172,47 @@ test('a node that starts again keeps the routes that a program has added, and a 
   expect(await held).toMatchObject({ allowed: true })
   await expect.poll(() => node.readiness().ready, PATIENT).toBe(true)
   expect((await node.app.inject('/own')).body).toBe('own')
+})
+
+test('a node starts again with the rules in force, even if their file is not valid by now', async () => {
+  const { write } = folderOfTest()
+  const rules = write('rules.yaml', JSON.stringify({ version: 1, rules: OPTIONS.rules }))
+  const { peer, node } = await joinWithClock(3_600_000, { rules })
+  write('rules.yaml', 'version: 1\nrules: [{ name: first }]\n')
+  await expect(node.reload()).rejects.toThrow()
+  setWallClock(0)
+  await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
+  expect(node.status().rules.refused).not.toBeNull()
+})
+
+test('a node that starts again keeps the limits and counts for Envoy while their server is down', async () => {
+  const server = new ConfigServer()
+  onTestFinished(() => server.close())
+  const [port] = await freePorts(1)
+  const rlsConfig = `xds://127.0.0.1:${await server.listen(port)}`
+  const limit = { key: 'user', rate_limit: { unit: 'DAY', requests_per_unit: 1 } }
+  server.serve({ name: 'gateway/shop', domain: 'shop', descriptors: [limit] })
+  const { peer, node } = await joinWithClock(365 * DAY_MS, { rlsConfig })
+  const envoy = new RateLimitClient(await node.listenRls(ANY))
+  onTestFinished(() => envoy.close())
+  const descriptors = [{ entries: [{ key: 'user', value: 'ann' }] }]
+  const call = async () => JSON.stringify(await envoy.call({ domain: 'shop', descriptors }))
+  await call()
+  await server.close()
+  setWallClock(0)
+  await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
+  expect(await call()).toContain('OVER_LIMIT')
+})
+
+test('a node that has started again frees its first run', async () => {
+  setFlagsFromString('--expose-gc')
+  const { peer, runs } = await joinWithClock(3_600_000)
+  const core = new WeakRef(runs.current.runtime.driver.core)
+  setWallClock(0)
+  await expect.poll(() => activeMembers(peer), PATIENT).toBe(2)
+  const isFreed = () => {
+    runInNewContext('gc()')
+    return core.deref() === undefined
+  }
+  await expect.poll(isFreed, { ...PATIENT, interval: 500 }).toBe(true)
 })

@@ -105,7 +105,7 @@ export class KeyChanges {
   /** Why the node must start again, if it must. */
   get restartReason(): string | undefined {
     const { keyring, runtime } = this.#dependencies
-    // The next run could not start with a rules file that this one has refused.
+    // A node that has refused its rules file would join with former rules.
     if (runtime.status.rulesError !== null) return undefined
     if (keyring.needsRestart) return 'the secret file was corrected'
     return this.#choice.next && 'the cluster has its hashes from the key with other line ends'

@@ -137,6 +137,11 @@ export class RulesReloader {
     return this.#source
   }
 
+  /** For a next run within the process. Its files may have changed, and a server of limits may be down. */
+  get inForce(): FirstRules {
+    return { book: this.#dependencies.limits.file, readOptions: this.#readOptions }
+  }
+
   /** Default for `rules`: `source`. */
   reload(rules?: RulesSource): Promise<Reloaded> {
     return this.#enqueue(() => this.#read(rules ?? this.#source, this.#readOptions))

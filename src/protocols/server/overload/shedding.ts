@@ -50,7 +50,7 @@ interface ShedServer {
  * nothing.
  */
 export class Shedding {
-  readonly #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
+  #rejectedRequests: Pick<RejectedRequests, 'countOverload'>
   readonly #servers: ShedServer[] = []
   readonly #levels = new SheddingLevels()
   readonly #requestsMin: number
@@ -75,6 +75,11 @@ export class Shedding {
     this.#requestsMin = requestsMin
     this.tenants = tenantKey ? new Tenants(tenantKey) : undefined
     if (this.tenants !== undefined) this.#levels.expectTenants()
+    this.#rejectedRequests = rejectedRequests
+  }
+
+  /** The node has started again within its process, with new metrics. */
+  countIn(rejectedRequests: Pick<RejectedRequests, 'countOverload'>): void {
     this.#rejectedRequests = rejectedRequests
   }
 
