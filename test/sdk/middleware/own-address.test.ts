@@ -1,4 +1,4 @@
-import type { RequestListener } from 'node:http'
+import { get, type IncomingMessage, type RequestListener } from 'node:http'
 import express from 'express'
 import { rateLimit as limitWithStore } from 'express-rate-limit'
 import { describe, expect, test, vi } from 'vitest'
@@ -62,12 +62,17 @@ async function start(build: Build, options?: object) {
   return { url, paths, work }
 }
 
-// First, because the program remembers the ports that its clients have asked, and the system reuses ports.
 test('an application that passes on the checks of other clients still limits them', async () => {
   const node = await startServers()
   const { url } = await start((_, work) => (APPS.Express as Build)(node.url, work))
-  const response = await fetch(`${url}/v1/check`, { headers: { 'weir-timeout-ms': '500' } })
-  expect([response.status, response.headers.has('ratelimit')]).toEqual([200, true])
+  // A client of an earlier test, also of another file, may have asked this port. So the request names a host.
+  openClient(url)
+  const headers = { host: 'shop.test', 'weir-timeout-ms': '500' }
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(`${url}/v1/check`, { headers, agent: false }, resolve).on('error', reject)
+  })
+  response.resume()
+  expect([response.statusCode, 'ratelimit' in response.headers]).toEqual([200, true])
 })
 
 describe.each(Object.entries(APPS))('an application with %s that asks itself', (_, build) => {
