@@ -79,7 +79,7 @@ test('a damaged, cut, later or foreign file changes nothing', async () => {
   const refused = await foreign.weir('restore', file)
   expect(refused).toEqual([
     'rejected',
-    expect.stringMatching(/another secret.*last line end.*that cluster\.$/),
+    expect.stringMatching(/another secret or name.*that cluster\.$/),
   ])
   expect(await foreign.used()).toBe(0)
 })
