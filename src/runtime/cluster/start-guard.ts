@@ -124,7 +124,7 @@ function hasQuota({ definitions, definition }: RuleBook): boolean {
     .some((limits) => typeof limits !== 'string' && limits.some(isQuota))
 }
 
-/** `1000/30d` is sold like `1000/month`. */
+/** `1000/d` is sold like `1000/day`. The chart draws the same line. */
 function isQuota({ algorithm, rate }: LimitPolicy): boolean {
-  return algorithm?.type === 'calendar-window' || rate.periodMs > DAY_MS
+  return algorithm?.type === 'calendar-window' || rate.periodMs >= DAY_MS
 }

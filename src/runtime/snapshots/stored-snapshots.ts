@@ -30,8 +30,11 @@ interface Merged {
   readonly asOfMs: number
   /** Number of counts that were new. */
   readonly counts: number
-  /** Whether the tables had a place for all counts that have not expired. */
-  readonly isWhole: boolean
+  readonly bytes: number
+  /** Whether it has counts for which the rules have no table, or that lie in the future. */
+  readonly hasUnknown: boolean
+  /** Whether a table was too small for its counts. */
+  readonly lacksRoom: boolean
 }
 
 interface Refused {
@@ -53,7 +56,7 @@ export class StoredSnapshots {
   #isNewestWhole = true
   /** Only one snapshot of a run is kept, because a full table evicts keys all the time. */
   #hasKept = false
-  /** The files that were set aside before, and for whose counts this start has found a place. */
+  /** The files that were set aside before, and whose counts belong to the tables of this run. */
   readonly #merged = new Map<string, Merged>()
 
   constructor(dependencies: StoredSnapshotsDependencies) {
@@ -73,7 +76,7 @@ export class StoredSnapshots {
     for (const path of file.rejectedPaths) {
       const kept = await this.#merge(path)
       if (kept?.type === 'merged') this.#report(path, kept)
-      if (kept?.type === 'merged' && kept.isWhole) this.#merged.set(path, kept)
+      if (kept?.type === 'merged' && !kept.hasUnknown) this.#merged.set(path, kept)
       if (kept?.type === 'refused' && isDamaged(kept)) metrics.damagedFiles.add(path)
     }
     if (present?.type === 'refused') await this.#setAside(present)
@@ -83,9 +86,7 @@ export class StoredSnapshots {
   async keepIfNeeded(): Promise<void> {
     const { file, log } = this.#dependencies
     const hasEvicted = this.#hasEvicted()
-    // Without new counts, a file has only what other files have, too.
-    for (const [path, { counts }] of this.#merged)
-      if (hasEvicted && counts > 0) this.#merged.delete(path)
+    this.#keepLargestMerged(hasEvicted)
     const lacksCounts = hasEvicted || !this.#isNewestWhole
     if (!lacksCounts || this.#hasKept || this.#newestPath === undefined) return
     const path = await file.keepAside(this.#newestPath)
@@ -106,6 +107,15 @@ export class StoredSnapshots {
     for (const path of paths) await removeFile(path).catch(() => undefined)
   }
 
+  /** Only one file stays, because a table that overflows in every run would otherwise fill the disk. */
+  #keepLargestMerged(hasEvicted: boolean): void {
+    // Without new counts, a file has only what other files have, too.
+    const [largest] = [...this.#merged]
+      .filter(([, { counts, lacksRoom }]) => lacksRoom || (hasEvicted && counts > 0))
+      .sort(([, one], [, other]) => other.bytes - one.bytes)
+    if (largest !== undefined) this.#merged.delete(largest[0])
+  }
+
   #hasEvicted(): boolean {
     const { tables } = this.#dependencies.limiter
     return tables.some(({ store }) => store.evicted > 0 && hasSlowLimit(store))
@@ -122,21 +132,24 @@ export class StoredSnapshots {
     }
     const snapshot = reader.finish({ fingerprint, clockAheadMsMax: CLOCK_AHEAD_MS_MAX }, nowMs())
     if (snapshot.type === 'refused') return snapshot
-    let [counts, unplaced] = [0, 0]
+    let [counts, unplaced, dropped, bytes] = [0, 0, 0, 0]
     const pacer = new Pacer('urgent')
     for (const frame of snapshot.frames) {
       const result = mergeSnapshotFrame(limiter, frame, nowMs())
       counts += result?.raised ?? 0
+      dropped += result?.dropped ?? 0
+      bytes += frame.length
       unplaced += result === undefined ? 1 : result.foreign + result.future
       if (pacer.isPauseDue) await pacer.pause()
     }
-    return { type: 'merged', asOfMs: snapshot.asOfMs, counts, isWhole: unplaced === 0 }
+    const missing = { hasUnknown: unplaced > dropped, lacksRoom: dropped > 0 }
+    return { type: 'merged', asOfMs: snapshot.asOfMs, counts, bytes, ...missing }
   }
 
   async #continueFrom(path: string, snapshot: Merged): Promise<void> {
     const { file, nowMs, metrics } = this.#dependencies
     this.#newestPath = path
-    this.#isNewestWhole = snapshot.isWhole
+    this.#isNewestWhole = !snapshot.hasUnknown && !snapshot.lacksRoom
     metrics.snapshots.setTimestamp(snapshot.asOfMs)
     this.#report(path, snapshot)
     // If the clock is ahead, the next start refuses the snapshot of this run, and then merges this file.

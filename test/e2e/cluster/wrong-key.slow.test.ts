@@ -32,7 +32,7 @@ import { readMetric } from '../../support/telemetry/metric-values.ts'
 
 const RULES = `version: 1
 rules:
-  - { name: login, limits: [{ rate: 5/d }] }
+  - { name: login, limits: [{ rate: 5/12h }] }
   - { name: closed, limits: [{ rate: 0/month }] }
 `
 

@@ -21,7 +21,7 @@ import { readMetric } from '../../support/telemetry/metric-values.ts'
 const RULES = `version: 1
 rules:
   - name: quota
-    limits: [{ rate: 10/d }]
+    limits: [{ rate: 10/12h }]
 `
 const LONG_WAIT = ['--start-wait-ms', '600000']
 const NO_WAIT = ['--start-wait-ms', '0']
@@ -142,7 +142,7 @@ async function block({ admin }: Sidecar, key: string): Promise<void> {
 
 describe('a node that cannot start', () => {
   test('lets onFailure decide, and starts by itself when its rules are corrected', async () => {
-    await prepare(RULES.replace('10/d', '100/mins'))
+    await prepare(RULES.replace('10/12h', '100/mins'))
     const sidecar = await launch(NO_WAIT)
     await expectProblem(sidecar, 'rules', 'rules.yaml:4:')
     expect(await statusOf(`${sidecar.probes}/startupz`)).toBe(200)
@@ -185,7 +185,7 @@ describe('a node that cannot start', () => {
   })
 
   test('shows other machines the cause, but nothing of its files', async () => {
-    await prepare(RULES.replace('10/d', '100/mins'))
+    await prepare(RULES.replace('10/12h', '100/mins'))
     const port = await freePort()
     await launch([...NO_WAIT, '--listen', `0.0.0.0:${port}`, '--open-access'])
 

@@ -110,6 +110,12 @@ test.each([1, 12])('all quotas return after %i starts with a smaller keysMax', a
   expect(await run(remaining(keys))).toEqual([100])
 })
 
+test('a table that overflows in every run keeps two snapshots at most', async () => {
+  const { run, kept } = dataDirectory({ keysMax: 100 })
+  for (let start = 0; start < 6; start++) await run(use(1, keysOf(150, `flood-${start}`)))
+  expect(kept()).toHaveLength(2)
+})
+
 test('quotas return that a smaller table has loaded, and then evicted', async () => {
   const { run } = dataDirectory()
   const keys = keysOf(150)
