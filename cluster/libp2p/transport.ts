@@ -44,14 +44,8 @@ import {
   listenError,
 } from './security/connection-gater.ts'
 import { DuplicateIdentity } from './security/duplicate-identity.ts'
+import type { NodeStart } from '../node-start.ts'
 import { createIdentity, nodeIdOf } from './security/identity.ts'
-
-/** How far the start of a node is. Nodes that still start do not refuse a node that has one of these. */
-export interface NodeStart {
-  /** Whether the node has ever passed its probes. Also a node with another key learns that. */
-  isOver: boolean
-  hasStartedPeer: boolean
-}
 
 export interface Libp2pTransportOptions {
   /** This node's identity. Without it, the node has a new one at each start. */

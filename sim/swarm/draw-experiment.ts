@@ -33,6 +33,8 @@ import { drawWorkload } from './draw-workload.ts'
 import { chanceOneIn, pick, randomInt } from './random-choice.ts'
 
 export interface DrawOptions {
+  /** Whether to add firewalls that reject and clocks that are far ahead. Default: true. */
+  readonly falseSigns?: boolean
   /** Default: 5. */
   readonly nodes?: number | undefined
   /** Duration of the fault phase. By default a whole run takes one minute of virtual time. */
@@ -94,9 +96,9 @@ export function safetyMsIn(runMs: number): number {
  */
 export function drawExperiment(seed: number, options: DrawOptions = {}): Experiment {
   const experiment = drawUnhurried(seed, options)
-  return seed <= RECORDED_SEEDS
-    ? experiment
-    : withWrongClock(withFirewalls(withScarcity(experiment)))
+  if (seed <= RECORDED_SEEDS) return experiment
+  const scarce = withScarcity(experiment)
+  return options.falseSigns === false ? scarce : withWrongClock(withFirewalls(scarce))
 }
 
 /** An experiment without CPU limits and grace periods. */

@@ -183,10 +183,6 @@ const CASES: Readonly<Record<string, Case>> = {
     fault: { [`rate_limiter_keys_evicted_total{${NODE}}`]: '0+1x99' },
     health: { [`rate_limiter_keys_evicted_total{${NODE}}`]: '9x99' },
   },
-  WeirFilesDamaged: {
-    fault: { [`rate_limiter_damaged_files{${NODE}}`]: '1x99' },
-    health: { [`rate_limiter_damaged_files{${NODE}}`]: '1x3 0x99' },
-  },
   WeirSnapshotsMissing: {
     fault: { [`rate_limiter_snapshot_timestamp_seconds{${NODE}}`]: '1x99' },
     otherFaults: [{ [`rate_limiter_snapshots_total{${NODE},result="failed"}`]: '0+1x99' }],
@@ -196,6 +192,10 @@ const CASES: Readonly<Record<string, Case>> = {
       // Snapshots are 10 s old when they are read, and this is known a minute later.
       [`rate_limiter_snapshot_timestamp_seconds{${OTHER}}`]: '-70+INTERVALx99',
     },
+  },
+  WeirFilesDamaged: {
+    fault: { [`rate_limiter_damaged_files{${NODE}}`]: '1x99' },
+    health: { [`rate_limiter_damaged_files{${NODE}}`]: '1x3 0x99' },
   },
   WeirRolloutReverted: {
     fault: { [`rate_limiter_rollout_info{${NODE},of="rule a",state="reverted"}`]: '1x99' },

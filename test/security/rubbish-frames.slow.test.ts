@@ -105,7 +105,7 @@ const rubbish: [what: string, frame: Uint8Array][] = [
   ['a wrong type', pack([1, 1, '0', []])],
   ['a negative number', pack([1, 0, -1, 1, 1, 0, [], [[], []]])],
   ['a fraction', pack([1, 0, 0.5, 1, 1, 0, [], [[], []]])],
-  ['a number beyond whole ones', pack([1, 0, 2 ** 60, 1, 1, 0, [], [[], []]])],
+  ['a number beyond whole ones', pack([1, 0, 2 ** 62, 1, 1, 0, [], [[], []]])],
   ['a prototype', pack([1, 1, 0, [{ __proto__: null, constructor: 1 }]])],
   ['a negative count', pack([1, 0, 1, 1, 1, 0, [], counts([1, 2, 0, 0, 1, -7])])],
   [

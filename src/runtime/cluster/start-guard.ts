@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Libp2pTransport, NodeStart } from '../../../cluster/libp2p/transport.ts'
+import type { NodeStart } from '../../../cluster/node-start.ts'
 import { JOIN_TIMEOUT_MS, SEED_JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { REFUSAL_MS } from '../../../cluster/membership/refusals.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
@@ -17,7 +17,7 @@ const LACKS_KEY =
 
 interface StartGuardDependencies {
   readonly driver: Driver
-  readonly transport: Pick<Libp2pTransport, 'isRefusedByStartedNode'>
+  readonly transport: { readonly isRefusedByStartedNode: boolean }
   /** This class keeps it up to date. */
   readonly start: NodeStart
   /** Whether the node stores limits under hashes that it cannot keep. */

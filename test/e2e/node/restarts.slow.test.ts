@@ -87,7 +87,8 @@ test('with silent seeds, applications wait again after a planned restart, but no
   const folder = join(cluster.folder, 'n')
   for (const name of readdirSync(folder)) utimesSync(join(folder, name), started, started)
   const afterCrash = await launch()
-  expect(await statusOf(`${afterCrash.url}/startupz`)).toBe(200)
+  // With a quota, it first listens for three seconds whether its seeds refuse it.
+  await expect.poll(() => statusOf(`${afterCrash.url}/startupz`), { timeout: 20_000 }).toBe(200)
   await endNode(afterCrash, 'SIGTERM')
 
   expect(await statusOf(`${(await launch()).url}/startupz`)).toBe(503)

@@ -19,8 +19,8 @@ const EDITS: readonly Edit[] = [
   // An additional field in heartbeats.
   {
     file: 'cluster/wire/message-codec.ts',
-    find: 'return message.contacts === undefined ? head :',
-    replace: "return message.contacts === undefined ? [...head, null, null, 'later'] :",
+    find: 'contacts ?? null, wallMs]',
+    replace: "contacts ?? null, wallMs, 'later']",
   },
   // A further kind of message.
   {

@@ -391,7 +391,7 @@ test('with full tables, each node shows the right ended period or marks it', asy
   await skipTo(cluster, '2027-03-20')
   for (const key of keys) await cluster.check(planCheck(key, 'free', since, 7))
   await skipTo(cluster, '2027-04-12')
-  for (const key of keys) await cluster.check(planCheck(`once-${key}`, 'free', since))
+  for (const key of keys) await cluster.check(planCheck(`once-${key}`, 'free', since, 50))
   await skipTo(cluster, '2027-04-13')
   for (const { checks } of cluster.nodes) {
     const read = await cluster.until(checks.usage({ ...use(since, 0), keys }))

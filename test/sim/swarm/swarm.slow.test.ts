@@ -33,7 +33,8 @@ describe('random experiments', () => {
   let results: readonly ExperimentResult[] = []
   beforeAll(() => {
     results = [...IN_A_ROW, ...SPECIAL].map(
-      (seed) => runWithBound(drawExperiment(seed, SIZE), ORACLES).result,
+      // Many oracles judge nothing beside a wrong clock, so the shares are those without one.
+      (seed) => runWithBound(drawExperiment(seed, { ...SIZE, falseSigns: false }), ORACLES).result,
     )
   }, TIMEOUT_MS)
 
@@ -41,6 +42,16 @@ describe('random experiments', () => {
     for (const { experiment, violations } of results)
       expect(violations, `seed ${experiment.seed}`).toEqual([])
   })
+
+  test.each([1_002, 1_008, 1_168])(
+    'violate none with the firewall or the wrong clock of seed %i',
+    (seed) => {
+      const experiment = drawExperiment(seed, SIZE)
+      expect(experiment).not.toEqual(drawExperiment(seed, { ...SIZE, falseSigns: false }))
+      expect(runWithBound(experiment, ORACLES).result.violations).toEqual([])
+    },
+    TIMEOUT_MS,
+  )
 
   test('let each oracle judge at least its recorded share', { timeout: TIMEOUT_MS }, () => {
     const shares = [
