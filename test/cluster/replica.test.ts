@@ -45,9 +45,20 @@ describe('a healthy cluster', () => {
     expect(cluster.check(n2, { key }).decidedBy).toBe('owner')
     const again = cluster.check(n2, { key })
     expect(again).toMatchObject({ allowed: false, decidedBy: 'cache', reason: 'over_limit' })
+    expect(again.consistency).toBe('exact')
     expect(again.retryAfterMs).toBeGreaterThan(0)
     cluster.advance(again.retryAfterMs)
     expect(cluster.check(n2, { key }).allowed).toBe(true)
+  })
+
+  test('repeats the refusal of an owner that lacks counts as degraded', () => {
+    const { cluster, key } = clusterWithKey()
+    cluster.check(n1, { key, cost: 100 })
+    vi.spyOn(cluster.node(n1).replica, 'lacksCounts').mockReturnValue(true)
+    expect([cluster.check(n2, { key }), cluster.check(n2, { key })]).toMatchObject([
+      { decidedBy: 'owner', consistency: 'degraded' },
+      { decidedBy: 'cache', consistency: 'degraded', overshootBound: 100 },
+    ])
   })
 
   test('has equal replicas of a key within 1.5 s after its last check', () => {

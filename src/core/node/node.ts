@@ -268,8 +268,10 @@ export class Node {
       // A lease or a cached refusal saves the forward. A check that may wait for a slot ignores
       // cached refusals, because the owner may still give it a slot.
       const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
-      if (cached !== undefined)
-        return this.#answerBuilder.build(check, cached.decision, cached.decidedBy, nowMs)
+      if (cached !== undefined) {
+        const { decision, decidedBy, isInexact } = cached
+        return this.#answerBuilder.build(check, decision, decidedBy, nowMs, undefined, isInexact)
+      }
     }
     const atOnce = state.rule.overshoot && this.overshoot.admit(check, needsOwner)
     if (atOnce !== undefined) return this.#answerBuilder.build(check, atOnce, 'at_once', nowMs)

@@ -106,7 +106,7 @@ export class PendingChecks {
       share,
       forwarded.isInexact,
     )
-    this.#learnFromDecision(check, decision, answer.weight, nowMs)
+    this.#learnFromDecision(check, decision, answer, nowMs)
     if (forwarded.lease !== undefined && decidedByNode === check.owner)
       this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
     return answer
@@ -124,7 +124,7 @@ export class PendingChecks {
   }
 
   /** Keeps what a decision says about the next checks of its key. */
-  #learnFromDecision(check: CountedCheck, decision: Decision, weight: number, nowMs: number): void {
+  #learnFromDecision(check: CountedCheck, decision: Decision, answer: Answer, nowMs: number): void {
     const { action, state, key, modifiers, askedMs } = check
     if (action !== 'check') {
       this.#remoteDecisions.onAdjusted(check, decision, nowMs)
@@ -132,7 +132,7 @@ export class PendingChecks {
       // A refusal is not cached: a check with another priority or waiting time may be allowed.
       this.#node.modifiers.repeatLastSlot(key, nowMs)
     } else if (!this.#node.allotments.isForRegion(state, check)) {
-      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs, weight < 1)
+      this.#remoteDecisions.onReply(check, decision, askedMs, nowMs, answer)
     }
   }
 

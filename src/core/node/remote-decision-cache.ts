@@ -1,7 +1,7 @@
 import type { Action, Lease } from '../../../cluster/message.ts'
 import type { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { DecidedBy } from '../limiter/check.ts'
+import type { Answer, DecidedBy } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { Rule } from '../limiter/policy.ts'
@@ -32,6 +32,8 @@ export interface RemoteCheck {
 export interface CachedDecision {
   readonly decision: Decision
   readonly decidedBy: DecidedBy
+  /** Whether the decision that it repeats may have lacked counts. */
+  readonly isInexact?: boolean | undefined
 }
 
 /**
@@ -63,10 +65,7 @@ export class RemoteDecisionCache {
     const { state, cost } = check
     const leased = this.#mayLease(state) && cost > 0 ? this.#spendLease(check, nowMs) : undefined
     if (leased !== undefined) return { decision: leased, decidedBy: 'lease' }
-    const refused = needsOwner
-      ? undefined
-      : (this.#getRefusal(check, nowMs) ?? this.#usedUp(check, nowMs))
-    return refused && { decision: refused, decidedBy: 'cache' }
+    return needsOwner ? undefined : (this.#getRefusal(check, nowMs) ?? this.#usedUp(check, nowMs))
   }
 
   hasLease(state: RuleState, { hi, lo }: KeyHash, nowMs: number): boolean {
@@ -92,19 +91,21 @@ export class RemoteDecisionCache {
     decision: Decision,
     askedMs: number,
     nowMs: number,
-    isShare: boolean,
+    { weight, consistency }: Answer,
   ): void {
     const { state, key, cost } = check
     if (decision.type !== 'refused' && !state.isFair) return
     if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
     const percent = this.#modifiers.percentOf(state)
     if (state.isFair && percent === 100)
-      this.heard.onReply(state, key, cost, decision, askedMs, isShare)
+      this.heard.onReply(state, key, cost, decision, askedMs, weight < 1)
     if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
     if (isOnlyAllotted(decision, cost)) return
     const { limit, remaining, retryAfterMs, resetMs } = decision
     const refusedUntilMs = askedMs + retryAfterMs
-    const cached = { limit, remaining, refusedUntilMs, fullAtMs: askedMs + resetMs, percent }
+    const isInexact = consistency === 'degraded' || consistency === 'partitioned'
+    const fullAtMs = askedMs + resetMs
+    const cached = { limit, remaining, refusedUntilMs, fullAtMs, percent, isInexact }
     this.#refusals.set(state.rule.name, key.hi, key.lo, cost, cached, nowMs)
   }
 
@@ -168,19 +169,24 @@ export class RemoteDecisionCache {
   }
 
   /** Under `on_partition: fair`, a side without a copy of a used-up key repeats what it has last heard. */
-  #usedUp({ state, key, cost }: RemoteCheck, nowMs: number): Decision | undefined {
+  #usedUp({ state, key, cost }: RemoteCheck, nowMs: number): CachedDecision | undefined {
     const refusal = state.isFair && cost > 0 ? this.heard.refusalOf(state, key, nowMs) : undefined
-    return refusal && this.#replicaSets?.reachesCopy(key.hi, nowMs) === false ? refusal : undefined
+    if (!refusal || this.#replicaSets?.reachesCopy(key.hi, nowMs) !== false) return undefined
+    return { decision: refusal, decidedBy: 'cache', isInexact: true }
   }
 
-  #getRefusal({ state, key, cost }: RemoteCheck, nowMs: number): Decision | undefined {
+  #getRefusal({ state, key, cost }: RemoteCheck, nowMs: number): CachedDecision | undefined {
     const refusal = this.#refusals.get(state.rule.name, key.hi, key.lo, cost, nowMs)
     if (refusal === undefined || refusal.percent !== this.#modifiers.percentOf(state))
       return undefined
-    const { limit, remaining, refusedUntilMs, fullAtMs } = refusal
+    const { limit, remaining, refusedUntilMs, fullAtMs, isInexact } = refusal
     const resetMs = Math.max(0, fullAtMs - nowMs)
     const retryAfterMs = refusedUntilMs - nowMs
-    return { type: 'refused', reason: 'over_limit', limit, remaining, retryAfterMs, resetMs }
+    return {
+      decision: { type: 'refused', reason: 'over_limit', limit, remaining, retryAfterMs, resetMs },
+      decidedBy: 'cache',
+      isInexact,
+    }
   }
 }
 
@@ -198,6 +204,7 @@ interface Refusal {
   readonly fullAtMs: number
   /** How much of an adaptive limit has applied. */
   readonly percent?: number | undefined
+  readonly isInexact?: boolean | undefined
 }
 
 interface RefusalSlot extends Refusal {
@@ -255,6 +262,7 @@ export class RefusalCache {
       refusedUntilMs,
       fullAtMs,
       percent: refusal.percent,
+      isInexact: refusal.isInexact,
     }
   }
 
