@@ -85,7 +85,7 @@ export function partitionLimit(policy: PartitionPolicy, reach: ReachableMembers)
 }
 
 /** Whether the policy promises that all sides together keep to the limit. */
-export function isStrict(policy: PartitionPolicy | undefined): boolean {
+function isStrict(policy: PartitionPolicy | undefined): boolean {
   return policy === 'closed' || policy === 'share'
 }
 

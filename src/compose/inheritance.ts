@@ -1,24 +1,27 @@
-import { copyCounts } from '../core/limiter/restore/copy-counts.ts'
-import type { RunParts } from '../protocols/open-protocols.ts'
+import { setImmediate } from 'node:timers/promises'
+import type { Control } from '../control/open-control.ts'
+import { type EntryWrite, RESTORED_WRITES_MAX } from '../control/store/entry-store.ts'
+import { copyInSteps } from '../core/limiter/restore/copy-counts.ts'
+import type { Protocols, RunParts } from '../protocols/open-protocols.ts'
 
-/** See `EntryStore.restore`. */
-const STEP_ENTRIES = 250
-
-type Heir = Pick<RunParts, 'runtime' | 'control'>
-
-/** The limits that operators have set, for a next run with the same hashes. One with a disk has read them. */
-export async function inheritLimits(former: Heir, { control: { limits } }: Heir): Promise<void> {
-  if (limits.store.isPersistent) return
-  const writes = [...former.runtime.driver.core.replica.entries.versions.all()]
-  for (let at = 0; at < writes.length; at += STEP_ENTRIES)
-    await limits.store.restore(writes.slice(at, at + STEP_ENTRIES))
+/** Gives a run the limits that operators have set in the former one. A node with a disk has read them. */
+export async function inheritLimits(
+  writes: readonly EntryWrite[],
+  { limits }: Control,
+): Promise<void> {
+  for (let at = 0; at < writes.length && !limits.store.isPersistent; at += RESTORED_WRITES_MAX)
+    await limits.store.restore(writes.slice(at, at + RESTORED_WRITES_MAX))
   await limits.settled()
 }
 
-/** The former run decides until the next one takes over, so nothing may be awaited between this call and that. */
-export function inheritCounts(former: Heir, next: Heir): void {
-  const limiterOf = ({ runtime: { driver } }: Heir) => {
-    return { limiter: driver.core.limiter, nowMs: driver.timeMs() }
+/** The present run answers while its counts are copied. Then `next` takes over, with no check in between. */
+export async function continueWithCounts(protocols: Protocols, next: RunParts): Promise<void> {
+  const limiterOf = ({ runtime: { driver } }: RunParts) => {
+    return { limiter: driver.core.limiter, nowMs: () => driver.timeMs() }
   }
-  copyCounts(limiterOf(former), limiterOf(next))
+  for (const _ of copyInSteps(limiterOf(protocols.parts), limiterOf(next))) {
+    protocols.prolongRestart()
+    await setImmediate()
+  }
+  protocols.continueWith(next)
 }

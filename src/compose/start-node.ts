@@ -23,7 +23,7 @@ import { openRecorders } from '../telemetry/open-recorders.ts'
 import { type KeyBequest, KeyChanges } from './cluster-key/key-changes.ts'
 import { readStoredHashes } from './cluster-key/stored-hashes.ts'
 import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
-import { inheritCounts, inheritLimits } from './inheritance.ts'
+import { continueWithCounts, inheritLimits } from './inheritance.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
 import { type NodeWithBook, toWeirNode } from './to-weir-node.ts'
@@ -171,7 +171,7 @@ async function composeRun(
   const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
   const hasSameHashes = former?.hashKey.hi === hashKey.hi && former.hashKey.lo === hashKey.lo
-  if (hasSameHashes) await inheritLimits(former.protocols.parts, { runtime, control })
+  if (hasSameHashes) await inheritLimits(writesOf(former.protocols.parts), control)
   const ofKey = keyring &&
     unprovenKey && { network, keyring, unprovenKey, runtime, control, book, log }
   const keyChanges = opened.add(ofKey && (await KeyChanges.open(ofKey, given, keyBequest)))
@@ -189,8 +189,8 @@ async function composeRun(
   const checks = new Checks({ ...ofChecks, observer: insight.keys })
   opened.add(followEnvoyConfig(options, control.reloader, log))
   const parts = { checks, recorders, runtime, control, insight }
-  if (hasSameHashes) inheritCounts(former.protocols.parts, parts)
-  former?.protocols.continueWith(parts)
+  if (hasSameHashes) await continueWithCounts(former.protocols, parts)
+  else former?.protocols.continueWith(parts)
   const protocols: Protocols =
     former?.protocols ??
     new Protocols(parts, { shedding, credentials, log }, { ...options, envoySettings })
@@ -217,6 +217,10 @@ async function composeRun(
   }
   const actions = { restartReason, renewCredentials, close, openNext }
   return { runtime, control, metrics, protocols, peerAddresses, ...actions }
+}
+
+function writesOf({ runtime }: RunParts) {
+  return [...runtime.driver.core.replica.entries.versions.all()]
 }
 
 function openShedding({ tenantKey, ownProcess }: RunOptions, metrics: Metrics): Shedding {

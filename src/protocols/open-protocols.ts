@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Control } from '../control/open-control.ts'
 import type { Insight } from '../insight/open-insight.ts'
@@ -51,6 +50,7 @@ export class Protocols {
   /** Resolves when the next run has taken over, or is overdue. */
   #restart: Promise<unknown> | undefined
   #endRestart: (() => void) | undefined
+  #overdue: NodeJS.Timeout | undefined
   #closed: Promise<void> | undefined
   #readyUntilMs = 0
   /** Shedding needs a time that never goes back, also from one run to the next. */
@@ -73,10 +73,16 @@ export class Protocols {
   /** The present run is about to end, and answers until `continueWith`. */
   beginRestart(): void {
     this.#readyUntilMs = this.status.readiness().ready ? performance.now() + REJOIN_MS : 0
-    const ended = new Promise<void>((resolve) => {
+    this.#restart = new Promise<void>((resolve) => {
       this.#endRestart = resolve
+      this.#overdue = setTimeout(resolve, REJOIN_MS).unref()
     })
-    this.#restart = Promise.race([ended, delay(REJOIN_MS, undefined, { ref: false })])
+  }
+
+  /** A restart that makes progress is not overdue, however many counts it has to copy. */
+  prolongRestart(): void {
+    this.#overdue?.refresh()
+    if (this.#readyUntilMs > 0) this.#readyUntilMs = performance.now() + REJOIN_MS
   }
 
   continueWith(parts: RunParts): void {

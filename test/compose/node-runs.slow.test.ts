@@ -6,8 +6,10 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeRuns } from '../../src/compose/node-runs.ts'
 import { startNode } from '../../src/compose/start-node.ts'
 import type { Answer } from '../../src/core/limiter/check.ts'
+import { Limiter } from '../../src/core/limiter/limiter.ts'
 import type { NodeOptions, WeirNode } from '../../src/index.ts'
 import { freePorts } from '../chaos/free-ports.ts'
+import { stateOf } from '../support/core/limiters.ts'
 import { ConfigServer } from '../support/envoy/config-server.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { fetchJson, sendJson } from '../support/http/json-requests.ts'
@@ -130,6 +132,54 @@ test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
     ).toHaveLength(2)
   },
 )
+
+test('a member that has started 11 s ahead gives no further burst when its clock is corrected', async () => {
+  const events: string[] = []
+  const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
+  setWallClock(11_000)
+  const node = nodes.push(await startNode({ ...OPTIONS, log }, () => undefined))
+  await expect.poll(() => activeMembers(node), PATIENT).toBe(1)
+  let isOver = false
+  const calls = [...'abcde'].map((key) => async () => {
+    const answer = await node.check({ rule: 'first', key })
+    return answer.type === 'answer' && answer.allowed
+  })
+  const counts = countUntil(() => isOver, calls)
+  await setTimeout(200)
+  const cluster = { ...OPTIONS.cluster, seeds: node.peerAddresses }
+  const peer = await nodes.create({ ...OPTIONS, cluster, clock: { nowMs: rightNow } })
+  await expect.poll(() => events, PATIENT).toContain('peer_refused')
+  setWallClock(0)
+  await expect.poll(() => events, PATIENT).toContain('restarting')
+  await expect.poll(() => activeMembers(peer) + activeMembers(node), PATIENT).toBe(4)
+  await setTimeout(200)
+  isOver = true
+  expect(await counts).toEqual([5, 5, 5, 5, 5])
+})
+
+test('a node answers while it copies many counts, and keeps quotas from a clock in a former month', async () => {
+  const rules = [{ name: 'first', limits: [{ rate: '5/month' }] }]
+  const { node, runs, events } = await joinWithClock(-40 * DAY_MS, { rules })
+  const former = runs.current
+  const take = async (key: number, cost: number) =>
+    ((await node.check({ rule: 'first', key: `${key}`, cost })) as Answer).remaining
+  let keys = 0
+  while (keys < 10_000) await take(keys++, 2)
+  const merges = vi.spyOn(Limiter.prototype, 'mergeBackup')
+  setWallClock(0)
+  await expect.poll(() => events, { ...PATIENT, interval: 1 }).toContain('restarting')
+  let checksInCopy = 0
+  for (; runs.current === former; await setImmediate()) {
+    if (merges.mock.calls.length === 0) continue
+    checksInCopy += 1
+    await take(keys++, 2)
+  }
+  expect(checksInCopy).toBeGreaterThan(10)
+  const { driver } = runs.current.runtime
+  const state = stateOf(driver.core.limiter, 'first')
+  expect(state.store.table.keyCount).toBe(keys)
+  expect([await take(0, 0), await take(keys - 1, 0)]).toEqual([3, 3])
+})
 
 test('while a node starts again, no answer is exact, and no reload is lost', async () => {
   const { node, runs, events } = await joinWithClock(3_600_000)

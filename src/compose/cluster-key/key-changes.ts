@@ -16,13 +16,12 @@ import type { UnprovenKey } from '../../runtime/cluster/keyring/unproven-key.ts'
 import type { Network } from '../../runtime/cluster/open-network.ts'
 import { StartGuard } from '../../runtime/cluster/start-guard.ts'
 import type { Runtime } from '../../runtime/open-runtime.ts'
+import { inheritLimits } from '../inheritance.ts'
 import type { NodeOptions } from '../node-options.ts'
 import { type DatedHashes, HashChoice } from './hash-choice.ts'
 import { UnjoinedUsage } from './unjoined-usage.ts'
 
 const FRAME_BOUNDS = { numbersMax: COUNT_NUMBERS_MAX / 2, actorsMax: FRAME_ACTORS_MAX }
-/** See `EntryStore.restore`. */
-const STEP_ENTRIES = 250
 
 export interface KeyChangesDependencies {
   readonly network: Network
@@ -87,6 +86,7 @@ export class KeyChanges {
     options: KeyChangesOptions,
     former: KeyBequest | undefined,
   ): Promise<KeyChanges> {
+    const { control, book } = dependencies
     const { hashSecrets } = dependencies.network
     const { driver } = dependencies.runtime
     const isChosen = former !== undefined && isSameHashes(former.hashes, hashSecrets)
@@ -94,7 +94,8 @@ export class KeyChanges {
     const changes = new KeyChanges(dependencies, options, sinceMs)
     const hasChanged = former !== undefined && !isSameHashes(former.formerHashes, hashSecrets)
     // Counts need their limits, so these come first.
-    if (hasChanged) await changes.#inheritLimits(former.entries)
+    if (hasChanged)
+      await inheritLimits(convertEntries(former.entries, book, control.limits.ids).writes, control)
     await changes.#loadFile()
     if (hasChanged) changes.#merge(former.usage())
     changes.#tickChoice(driver.timeMs())
@@ -170,16 +171,6 @@ export class KeyChanges {
     const to = { limiter: driver.core.limiter, hashKey: network.hashSecrets.hashKey }
     mergeCountsByText(to, usage, driver.timeMs())
     for (const text of usage.texts) unprovenKey.onKey(text)
-  }
-
-  async #inheritLimits(entries: EntryVersions): Promise<void> {
-    const { control, book } = this.#dependencies
-    const { store, ids } = control.limits
-    const { writes } = convertEntries(entries, book, ids)
-    // A node with a disk has converted its log.
-    for (let at = 0; at < writes.length && !store.isPersistent; at += STEP_ENTRIES)
-      await store.restore(writes.slice(at, at + STEP_ENTRIES))
-    await control.limits.settled()
   }
 
   async #loadFile(): Promise<void> {

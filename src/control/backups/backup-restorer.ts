@@ -10,6 +10,7 @@ import type { Driver } from '../../runtime/driver.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { changedKeysOfTiers } from '../managed/changed-keys.ts'
 import type { ManagedLimits } from '../managed/managed-limits.ts'
+import { RESTORED_WRITES_MAX } from '../store/entry-store.ts'
 import {
   changingError,
   HashesChangingError,
@@ -33,9 +34,6 @@ import {
   NOTHING_RESTORED,
   type RestoreReport,
 } from './restore-report.ts'
-
-/** Entries of one step, which takes one or two milliseconds. */
-const STEP_ENTRIES = 250
 
 export interface BackupRestorerDependencies {
   readonly driver: Driver
@@ -92,8 +90,8 @@ export class BackupRestorer {
     let report = NOTHING_RESTORED
     for (const { content } of records.filter(({ type }) => type === 'limits')) {
       const writes = await pacer.run(() => decodeLimits(content).filter(isLimitOrRemoval))
-      for (let at = 0; at < writes.length; at += STEP_ENTRIES) {
-        const limits = await this.#restoreLimits(writes.slice(at, at + STEP_ENTRIES), waitMs)
+      for (let at = 0; at < writes.length; at += RESTORED_WRITES_MAX) {
+        const limits = await this.#restoreLimits(writes.slice(at, at + RESTORED_WRITES_MAX), waitMs)
         report = addReports(report, { limits, dropped: [] })
       }
     }

@@ -4,6 +4,9 @@ import type { Stamp } from '../../../crdt/stamp.ts'
 
 export type { ChangeDescription, EntryChange, EntryWrite, HistoryItem }
 
+/** So many are restored in one or two milliseconds. */
+export const RESTORED_WRITES_MAX = 250
+
 /** Entries that operators set at run time. All nodes of a cluster have the same ones. */
 export interface EntryStore {
   /** The current write of an entry, also if it is a removal. */
@@ -36,7 +39,7 @@ export interface EntryStore {
     options?: WriteOptions,
   ): Promise<Acknowledgement>
   /**
-   * Merges at most 250 writes of a backup. They keep their stamps, so later changes and removals stay.
+   * Merges at most `RESTORED_WRITES_MAX` writes of a backup. They keep their stamps, so later changes and removals stay.
    * Resolves when all living members have them, or after `ENTRY_ACKNOWLEDGE_MS`. `missing` names the
    * members that have not confirmed them.
    *

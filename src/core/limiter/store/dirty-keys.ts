@@ -1,5 +1,5 @@
 import type { Column } from '../../../../crdt/sliced-counter.ts'
-import { DIRTY, type KeyTable, QUEUED } from './key-table.ts'
+import { DIRTY, HEAD, type KeyTable, QUEUED } from './key-table.ts'
 
 /**
  * Number of recently taken keys that are remembered as in use. With more of them, an ownership
@@ -44,6 +44,8 @@ export class DirtyKeys {
   /** The recently taken keys: a ring of at most `RECENT_KEYS_MAX`. */
   readonly #recentKeys: number[] = []
   #takenCount = 0
+  /** Undefined until the first `takeChanged`. */
+  #changed: Set<number> | undefined
   /** Number of calls of `add`. */
   writes = 0
   /** By how much a count may be older than the change that has made its key dirty. */
@@ -75,6 +77,7 @@ export class DirtyKeys {
   /** The key requests an early flush when it has more than `flushTokens` unsent tokens. */
   add(key: number, tokens: number, flushTokens: number): void {
     this.writes += 1
+    this.#changed?.add(key)
     const at = this.#offset + key * this.#stride
     if (!this.#table.hasFlag(key, DIRTY)) this.#markDirty(key, at)
     const before = this.#words[at] as number
@@ -176,6 +179,17 @@ export class DirtyKeys {
       .filter((key) => this.#table.hasFlag(key, DIRTY))
     for (const key of keys) this.#words[this.#offset + key * this.#stride] = 0
     return keys
+  }
+
+  /**
+   * The keys that have changed since the last call, at first those in use. Only for a node that has left,
+   * because all keys count as sent afterwards.
+   */
+  takeChanged(): number[] {
+    const keys = [...(this.#changed ?? this.recentKeys())]
+    this.#changed = new Set()
+    this.take(this.size)
+    return keys.filter((key) => this.#table.hasFlag(key, HEAD))
   }
 
   /** The key counts as sent. It keeps its place in the queue, for its next admission. */
