@@ -17,6 +17,23 @@ export const DECIDING: readonly Defect[] = [
     scenarios: ['alone-3-share', 'split-1-2-share'],
   },
   {
+    name: 'split-called-exact',
+    breaks: 'a node that misses members calls its answers exact',
+    edits: [
+      {
+        file: 'src/core/node/answer-builder.ts',
+        find: `'partitioned',
+      overshootBound:
+        fallbackOvershoot`,
+        replace: `'exact',
+      overshootBound:
+        fallbackOvershoot`,
+      },
+    ],
+    scenarios: ['split-2-1-share'],
+    invariant: 50,
+  },
+  {
     name: 'surcharge-kept',
     breaks: 'the additional cost of checks in a split remains after the split',
     edits: [
