@@ -2,6 +2,7 @@ import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { isFullMesh } from '../membership/cluster-mode.ts'
+import type { NodeStart } from '../node-start.ts'
 import type { Discovery, Transport, TransportListener } from '../transport.ts'
 import { FRAME_BYTES_MAX, MEMBER_ADDRESSES_MAX } from '../wire/resource-limits.ts'
 import { Dialler } from './discovery/dialler.ts'
@@ -44,7 +45,6 @@ import {
   listenError,
 } from './security/connection-gater.ts'
 import { DuplicateIdentity } from './security/duplicate-identity.ts'
-import type { NodeStart } from '../node-start.ts'
 import { createIdentity, nodeIdOf } from './security/identity.ts'
 
 export interface Libp2pTransportOptions {

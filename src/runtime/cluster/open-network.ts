@@ -1,11 +1,8 @@
-import type { NodeStart } from '../../../cluster/node-start.ts'
 import { randomBytes } from 'node:crypto'
 import type { Logger } from 'pino'
 import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.ts'
-import type {
-  Libp2pTransport,
-  Libp2pTransportOptions,
-} from '../../../cluster/libp2p/transport.ts'
+import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
+import type { NodeStart } from '../../../cluster/node-start.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
 import type { ClusterOptions } from '../../base/options/cluster-options.ts'
 import { ReservationIds } from '../checks/reservation-ids.ts'

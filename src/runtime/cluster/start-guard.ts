@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { NodeStart } from '../../../cluster/node-start.ts'
 import { JOIN_TIMEOUT_MS, SEED_JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { REFUSAL_MS } from '../../../cluster/membership/refusals.ts'
+import type { NodeStart } from '../../../cluster/node-start.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
