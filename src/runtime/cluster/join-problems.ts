@@ -78,7 +78,7 @@ interface Problem extends ExplainedFault {
 const NO_SEEDS: JoinProblem = {
   address: 'seeds',
   detail:
-    'it has no seeds, and no other node has found it (if there are no others, set peerListen: none)',
+    'it has no seeds, and no other node has found it (if there are no others, write its own peer address into seeds)',
 }
 
 /**
