@@ -2,7 +2,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 import { ownerJoins, ownerLeaves } from './joins-and-leaves.ts'
 import { earlyFlushBound, killUnheard } from './owner-failure.ts'
-import { B, type ClusterSetting, hotKey, noOvershoot, type Scenario } from './scenario.ts'
+import { B, bursts, type ClusterSetting, hotKey, noOvershoot, type Scenario } from './scenario.ts'
 import { splitInTwo, splitScenarios } from './splits.ts'
 
 /**
@@ -44,6 +44,28 @@ export const LARGE_CLUSTER_SCENARIOS: readonly Scenario[] = [
     26,
     splitInTwo(13),
   ).slice(0, 1),
+  {
+    ...earlyFlushBound,
+    setting: { nodes: 16, onPartition: 'open' },
+    name: 'large-kill-fallback',
+    description:
+      'a split of 16 nodes begins, and a fallback without a replica admits a burst and is killed',
+    experiment: hotKey((members) => {
+      const [fallback, next] = members.slice(3) as [NodeId, NodeId]
+      return {
+        safetyMs: 6_000,
+        faults: [
+          { atMs: 1_000, type: 'split', sides: splitInTwo(3)(members) },
+          { atMs: 1_550, type: 'kill', node: fallback },
+          { atMs: 5_000, type: 'heal' },
+        ],
+        workload: [
+          { ...bursts(B, 10, 1_001, 1_005), origins: [fallback] },
+          { ...bursts(B, 10, 1_551, 1_555), origins: [next], timeoutMs: 250 },
+        ],
+      }
+    }),
+  },
   {
     ...noOvershoot,
     setting: largeCluster,

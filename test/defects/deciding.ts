@@ -9,7 +9,7 @@ export const DECIDING: readonly Defect[] = [
       {
         file: 'cluster/partition/reachability.ts',
         find: 'const partitionedForMs = nowMs - Math',
-        replace: `const live = members.size - unreachable.size
+        replace: `const live = members - unreachable.size
     if (live > 0) return { reached: live, members: live, partitionedForMs: 0 }
     const partitionedForMs = nowMs - Math`,
       },
@@ -166,7 +166,7 @@ export const DECIDING: readonly Defect[] = [
         replace: 'if (replicas.length > 0) return replicas',
       },
     ],
-    scenarios: ['large-split-share'],
+    scenarios: ['large-kill-fallback'],
   },
   {
     name: 'bucket-kept-untold',

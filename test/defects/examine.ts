@@ -93,7 +93,7 @@ function experimentOf(name: string, seed: number): { experiment: Experiment; bou
 /** The first experiment of the swarm from the seed `1000 * seed` on that has `overshoot` and only this fault. */
 function drawWithOvershoot(fault: string, seed: number): Experiment {
   for (let next = 1_000 * seed; ; next++) {
-    const experiment = drawExperiment(next)
+    const experiment = drawExperiment(next, { falseSigns: false })
     const { rules, faults } = experiment
     const types = faults.map(({ type }) => type).filter((type) => !['start', 'heal'].includes(type))
     if (rules[0]?.overshoot !== undefined && types.join() === fault) return experiment
