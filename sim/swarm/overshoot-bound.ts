@@ -189,6 +189,11 @@ function allowancesOf(
       highest((cost) => cost.windowPhaseTokens),
     ),
     ...from(stepsMs, highest(clockTokens) - tokensBeforeSteps),
+    // A node whose clock is outvoted jumps to the time of the others, which ends a window early.
+    ...from(
+      stepsMs,
+      highest((cost) => cost.windowPhaseTokens),
+    ),
     { ...ALWAYS, tokens: tokensBeforeSteps + lateGrantTokens + quotaTokens },
   ]
 }

@@ -120,6 +120,11 @@ function truncateAfter(experiment: Experiment, safetyMs: number): Experiment {
     safetyMs,
     workload,
     faults: experiment.faults.filter(isWithin),
+    ...(experiment.services && {
+      services: experiment.services.map(({ orders = [], ...service }) => {
+        return { ...service, orders: orders.filter(({ atMs, forMs }) => atMs + forMs <= safetyMs) }
+      }),
+    }),
     ...withChanges(experiment, (changes) => changes.filter(isWithin)),
   }
 }

@@ -21,8 +21,8 @@ const RULES_KNOWN_MS = 1_000
  * only those in the same table. So violations are also ignored after a refund under a rule whose keys
  * get other limits. While a change of a rule spreads, gossip may overtake the message that announces it.
  *
- * A forward carries the counts of all authors of a key. An honest sender may hold a forged count of a
- * slice that began before the sender started (see `plausibleCounts`). So each forward with counts of a
+ * Forwards, replies and repairs carry the counts of all authors of a key. An honest sender may hold a forged count of a
+ * slice that began before the sender started (see `plausibleCounts`). So each one with counts of a
  * byzantine node excuses one refusal by its receiver.
  */
 export const malformedFrames: Oracle = {
@@ -37,6 +37,8 @@ export const malformedFrames: Oracle = {
      */
     const digests = new Map<NodeId, string>()
     const refunders = new Set<string>()
+    /** A byzantine node also inflates the counts of other authors in its repairs. These nodes have got one. */
+    const misled = new Set<NodeId>()
     const processOf = (node: NodeId) => `${node} ${world.startCount(node)}`
     /** By `from>to`: the refusals that forwards still excuse. */
     const excuses = new Map<string, number>()
@@ -90,11 +92,15 @@ export const malformedFrames: Oracle = {
         hasRefundsElsewhere ||= changedRules.has(rule)
       },
       onAnswer: ({ node }) => digests.delete(node),
+      onReceive(node, from, { type }) {
+        if (type === 'repair' && timeline.wasByzantine(from)) misled.add(node)
+      },
       onSend(from, outbound) {
         digests.delete(from)
         const { message } = outbound
-        if (!timeline.hasInflatedCounts || message.type !== 'forward') return
-        const hasLies = message.counts.actors.some(({ node }) => timeline.wasByzantine(node))
+        if (!timeline.hasInflatedCounts || !('counts' in message)) return
+        const hasLies =
+          misled.has(from) || message.counts.actors.some(({ node }) => timeline.wasByzantine(node))
         if (hasLies && outbound.type === 'send') addExcuses(from, outbound.to, 1)
       },
     }

@@ -33,6 +33,8 @@ const EMPTY_WINDOW = {
   gossips: 0,
   numbers: 0,
   membershipSyncs: 0,
+  /** Syncs with a peer that refuses this node, or that it refuses. */
+  refusalSyncs: 0,
   digests: 0,
   links: 0,
 }
@@ -48,6 +50,7 @@ type NodeTraffic = typeof EMPTY_WINDOW & typeof NO_CHECKS
  *                 + names + addresses
  *     gossip    ≤ T/(0.9·g) + 2 + T/50 ms for early flushes + 1 per 2,500 numbers
  *     sync      ≤ peers·⌈N/23⌉·(T/g + 2), and as many again for each new link
+ *     objection ≤ 2·peers·(T/g + 2): each end of a refusal repeats its own, and answers the other's
  *     digest    ≤ (T/5 s + 2 + peers + 2·new links + losses)·⌈limits/48⌉
  *     checks    forwarded ≤ 3·(requested by clients + received) + late answers, since the start
  *     decisions ≤ checks received, since the start
@@ -90,7 +93,8 @@ export const trafficBounds: Oracle = {
       check('gossips', node.gossips, ticks + flushes + (2 * node.numbers) / COUNT_NUMBERS_MAX)
       const framesPerSync = Math.ceil(world.nodeIds.length / (FRAME_MEMBERS_MAX - 1))
       const syncs = peers * (WINDOW_MS / gossipIntervalMs + 2) + 2 * node.links
-      check('membership syncs', node.membershipSyncs, framesPerSync * syncs)
+      const objections = Math.min(node.refusalSyncs, 2 * peers * (WINDOW_MS / gossipIntervalMs + 2))
+      check('membership syncs', node.membershipSyncs - objections, framesPerSync * syncs)
       // Nodes compare their counts until some time after a disturbance.
       const quietMs = world.nowMs - timeline.lastDisturbanceMs - ANTI_ENTROPY_INTERVAL_MS
       const causes = [losesGossip, quietMs <= WINDOW_MS || isCutOff(id)]
@@ -118,6 +122,9 @@ export const trafficBounds: Oracle = {
           report(`${from} sent a ${message.type} of ${frameBytes} bytes, more than ${max}`)
         }
         countMessage(trafficOf(from), outbound, trafficOf)
+        if (message.type !== 'membership-sync' || outbound.type !== 'send') return
+        if (world.host(from).node.replica.refusals.peers.has(outbound.to))
+          trafficOf(from).refusalSyncs += 1
       },
       ...every(WINDOW_MS, () => {
         for (const [id, node] of nodes) {

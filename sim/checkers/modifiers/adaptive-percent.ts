@@ -25,9 +25,14 @@ export const adaptivePercent: Oracle = {
       },
       onInterval() {
         const { nowMs } = world
+        // A node whose clock is an hour ahead is no member, and learns no percent.
+        const hasRefusedNode = world.liveNodes.some(
+          (id) => world.host(id).node.replica.refusals.isRefused,
+        )
         for (const { rule } of services) {
           const percents = timeline.percentsOf(rule)
-          if (!judges(timeline.isSteady) || new Set(percents).size <= 1) agreedMs.set(rule, nowMs)
+          if (!judges(timeline.isSteady && !hasRefusedNode) || new Set(percents).size <= 1)
+            agreedMs.set(rule, nowMs)
           if (nowMs - (agreedMs.get(rule) ?? nowMs) > DIFFERENT_MS_MAX) {
             report(`nodes apply ${percents.join(', ')} % of ${rule} for two rounds`, rule)
           }

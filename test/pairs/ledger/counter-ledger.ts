@@ -46,6 +46,8 @@ export class CounterLedger {
   /** After a refund to a key that is above its lowered limit, only the written limit is certain. */
   #isLoweringOpen = false
   #hadPermits = false
+  /** A change carries the use of one limit over, so it can forget what a drain has taken from another. */
+  #hasPartialDrain = false
   #paceIdleMs = 0
   readonly #taken: { readonly tokens: number; readonly atMs: number }[] = []
 
@@ -223,6 +225,7 @@ export class CounterLedger {
     const max = Math.max(...left, this.#hasPace ? burstOf(PACE) : 0)
     const isAll = isCertain && certain.length === this.#meters.length
     add(this.#history, { min: isAll ? Math.max(0, this.remaining(nowMs).min) : 0, max })
+    this.#hasPartialDrain ||= !isAll
     for (const meter of refusing) meter.max = Math.max(meter.max, meter.burst)
     for (const meter of certain) meter.min = Math.max(meter.min, meter.burst)
     this.#usePace(0, nowMs)
@@ -249,7 +252,10 @@ export class CounterLedger {
 
   /** After a change, a limit may count all that any former one has counted. */
   mayRecount(): void {
-    for (const meter of this.#meters) meter.max = Math.max(meter.max, this.#history.max)
+    for (const meter of this.#meters) {
+      meter.max = Math.max(meter.max, this.#history.max)
+      if (this.#hasPartialDrain) meter.min = Math.min(meter.min, this.#history.min)
+    }
   }
 
   reset(): void {
@@ -258,6 +264,7 @@ export class CounterLedger {
     this.#history = { min: 0, max: 0 }
     this.#isLoweringOpen = false
     this.#hadPermits = false
+    this.#hasPartialDrain = false
     this.#paceIdleMs = 0
   }
 

@@ -218,7 +218,9 @@ class Play {
       retries = allowed && reason !== 'shadow' ? 0 : retries + 1
       if (retries > RETRIES_MAX)
         this.wrong.push(`a patient client does not get the last ${free.min}`)
-      const waitMs = reason === 'shadow' ? GOSSIP_MS : retryAfterMs
+      // A shadow rule names no wait. Its drain empties the fast limit at each refusal, until a second passes.
+      const shadowMs = this.#main.properties.drain_on_deny ? REPORT_MS : GOSSIP_MS
+      const waitMs = reason === 'shadow' ? shadowMs : retryAfterMs
       const gapMs = this.#hasOvershoot ? REPORT_MS : GAP_MS
       await this.#cluster.pause(Math.max(gapMs, Math.min(WAIT_MS, waitMs)))
     }
