@@ -120,9 +120,4 @@ export type ForwardResult = 'answered' | 'timeout' | 'unlinked' | 'late'
 
 /** Why a node decided a check of a key that it does not own. */
 export type FallbackReason =
-  | 'owner_unreachable'
-  | 'hop_limit'
-  | 'unknown_rule'
-  | 'backlog'
-  | 'not_in_ring'
-  | 'deadline'
+  'owner_unreachable' | 'hop_limit' | 'unknown_rule' | 'backlog' | 'not_in_ring' | 'deadline'

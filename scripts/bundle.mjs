@@ -15,7 +15,6 @@ const root = resolve(import.meta.dirname, '..')
 const folder = resolve(root, 'dist/bin')
 
 const FONT = join(root, 'node_modules/@fontsource/inter')
-const OPENTELEMETRY = /^@opentelemetry\/[^/]+$/
 
 /**
  * An `import` of this module reads all that it exports, and so it loads the WebSocket client of Node,
@@ -74,15 +73,7 @@ const program = await build({
   ...forNode,
   input: { main: 'src/cli/main.ts', ...libraryEntries() },
   output: { comments },
-  plugins: [
-    http,
-    validators,
-    smallCharts,
-    oneByte,
-    { name: 'fonts', generateBundle: addFonts },
-    // Its CommonJS modules would add a megabyte, because unused code in them cannot be removed.
-    { name: 'opentelemetry', resolveId: { filter: { id: OPENTELEMETRY }, handler: moduleOf } },
-  ],
+  plugins: [http, validators, smallCharts, oneByte, { name: 'fonts', generateBundle: addFonts }],
 })
 
 // Jest has its own `require`, which cannot load ES modules. Node takes those by `module-sync`.
@@ -156,13 +147,6 @@ replaceFiles(
 
 function contentsOf({ output }) {
   return output.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source])
-}
-
-/** The ECMAScript modules of a package for bundlers. Undefined if it has the same for Node. */
-function moduleOf(name) {
-  const folder = join(root, 'node_modules', name)
-  const { module } = manifestIn(folder)
-  return module && join(folder, module)
 }
 
 /** The sources of what programs can import, by the names of their files in the bundle. */

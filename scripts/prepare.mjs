@@ -45,11 +45,12 @@ export class StepFailed extends Error {
 
 /** Installs the dependencies if they are not those of the lockfile. */
 export async function install() {
-  // What builds Weir is loaded by it. Older ones install, and then fail for reasons that say nothing.
-  if (!process.features.require_module) {
-    const { engines } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'))
+  // Older ones install, and then fail for reasons that say nothing.
+  const { engines } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'))
+  const oldest = Number(engines.node.replace('>=', ''))
+  if (Number.parseInt(process.versions.node, 10) < oldest) {
     throw new StepFailed(
-      `weir: this is Node ${process.versions.node}; install one of ${engines.node} and try again`,
+      `weir: this is Node ${process.versions.node}; install Node ${oldest} or later, and try again`,
       1,
     )
   }

@@ -107,12 +107,9 @@ const BUILDS_OF_SUITE: Readonly<Partial<Record<string, readonly string[]>>> = {
 
 /**
  * Quick tests run much code for a short time, so V8 would spend up to a third of the processor time on
- * optimising it. Node 20 has only the expensive optimiser, which starts later with this budget.
+ * optimising it.
  */
-const LESS_OPTIMISING = [
-  '--no-turbo-inlining',
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : []),
-]
+const LESS_OPTIMISING = ['--no-turbo-inlining']
 
 /** Long files start first, so that no core is idle at the end. */
 class LongFilesFirst extends BaseSequencer {

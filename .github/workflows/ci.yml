@@ -18,10 +18,6 @@ jobs:
     runs-on: ubuntu-latest
     # A new machine first builds the earlier releases.
     timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -29,7 +25,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - uses: actions/setup-go@v6
         with:

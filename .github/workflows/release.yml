@@ -37,7 +37,7 @@ jobs:
   build:
     runs-on: ubuntu-latest
     # The image contains Debian's libraries for both processors.
-    container: node:24-bookworm
+    container: node:26-bookworm
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
@@ -45,7 +45,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - uses: actions/setup-go@v6
         with:
@@ -83,7 +83,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - uses: actions/setup-go@v6
         with:
@@ -120,7 +120,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           # Its npm can publish without a stored token.
-          node-version: 24
+          node-version: 26
       - uses: actions/download-artifact@v8
         with:
           name: release

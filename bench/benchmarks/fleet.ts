@@ -73,7 +73,7 @@ async function measureFleet(stand: TestBed, watchMs: number): Promise<FleetMeasu
   const hosts: readonly Host[] = PROCESSES.map((core) => stand.worker('fleet', core))
   const all: FleetMeasurement[] = []
   let seeds: readonly string[] = []
-  for (let nodes = 0; nodes < (SIZES.at(-1) ?? 0); ) {
+  for (let nodes = 0; nodes < (SIZES.at(-1) ?? 0);) {
     const host = hosts[nodes % hosts.length] as Host
     const { addresses } = await host.ask({ type: 'start', name: `n${nodes}`, seeds })
     if (nodes === 0) seeds = addresses

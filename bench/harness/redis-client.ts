@@ -6,7 +6,10 @@ import { Redis, type RedisOptions } from 'ioredis'
  * there is no Redis a command fails at once. ioredis' own default, a queue and 20 retries, keeps
  * callers waiting for many seconds.
  */
-export async function redisAt(port: number, options: RedisOptions = {}): Promise<Redis> {
+export async function redisAt(
+  port: number,
+  options: Omit<RedisOptions, 'replyMapping'> = {},
+): Promise<Redis> {
   const redis = new Redis({
     port,
     host: '127.0.0.1',

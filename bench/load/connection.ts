@@ -39,7 +39,7 @@ export async function openSocketConnection(
     },
     close: () => socket.destroy(),
   }
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     if (!reader.read(chunk)) return
     if (reader.status >= 300) throw new Error(`answered with ${reader.status}`)
     answered(connection, performance.now() - dueMs, reader.bytes)

@@ -37,9 +37,7 @@ interface KeysOfRule {
 
 /** The first job is `connect`. */
 export type SteadyJob =
-  | { readonly connect: Connection }
-  | { readonly ownersOf: KeysOfRule }
-  | { readonly load: Load }
+  { readonly connect: Connection } | { readonly ownersOf: KeysOfRule } | { readonly load: Load }
 
 interface Limiter {
   check(customer: Customer): Promise<CheckRecord['outcome']>

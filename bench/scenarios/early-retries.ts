@@ -41,7 +41,7 @@ async function askAsOthers(pool: Pool, forMs: number) {
     if (response.statusCode === 503) rejected += 1
     return performance.now() - startMs
   }
-  for (const endMs = performance.now() + forMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + forMs; performance.now() < endMs;) {
     sent.push(ask(`other-${sent.length % OTHERS}`))
     await after(OTHER_INTERVAL_MS)
   }

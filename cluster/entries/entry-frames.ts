@@ -31,7 +31,7 @@ export function takeFrame(writes: Iterator<EntryWrite>): { writes: EntryWrite[];
 /** Divides writes into frames. */
 export function splitIntoFrames(writes: readonly EntryWrite[]): EntryWrite[][] {
   const frames: EntryWrite[][] = []
-  for (let at = 0; at < writes.length; ) {
+  for (let at = 0; at < writes.length;) {
     const frame = takeFrame(writes.slice(at, at + FRAME_ENTRIES_MAX).values()).writes
     frames.push(frame)
     at += frame.length

@@ -5,10 +5,7 @@ import type { KeyRef } from '../../crdt/counts.ts'
  * these are pushed before them on the same link, which keeps the order.
  */
 export type HandOverMessage =
-  | HandOverSentMessage
-  | HandOverConfirmedMessage
-  | KeyRequestMessage
-  | KeySentMessage
+  HandOverSentMessage | HandOverConfirmedMessage | KeyRequestMessage | KeySentMessage
 
 /** A node that has left has sent one part of its counts, or all of them. It asks for a confirmation. */
 export interface HandOverSentMessage {

@@ -1,4 +1,3 @@
-import './promise-with-resolvers.ts'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { isFullMesh } from '../membership/cluster-mode.ts'

@@ -8,9 +8,7 @@ import type { NodeId } from '../../crdt/node-id.ts'
  * 300 checks a second. See `src/core/node/allotments/`.
  */
 export type AllotmentMessage =
-  | AllotmentRequestMessage
-  | AllotmentUpdateMessage
-  | AllotmentTransferMessage
+  AllotmentRequestMessage | AllotmentUpdateMessage | AllotmentTransferMessage
 
 /** Shares and demands are millionths of the limits. */
 export const WHOLE_SHARE = 1_000_000

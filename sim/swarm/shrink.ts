@@ -279,7 +279,7 @@ export function minimise<Cause>(
 ): readonly Cause[] {
   let fewest = causes
   if (fewest.length > 0 && stillFails([])) return []
-  for (let parts = 2; fewest.length > 1; ) {
+  for (let parts = 2; fewest.length > 1;) {
     const smaller = smallerFailing(fewest, parts, stillFails)
     if (smaller !== undefined) {
       parts = Math.max(2, Math.min(smaller.parts, smaller.causes.length))

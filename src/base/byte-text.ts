@@ -17,7 +17,7 @@ export function decodeBytes(bytes: Buffer, start = 0, end = bytes.length): strin
   // No character has more code units than bytes.
   const units = Buffer.allocUnsafe(2 * (end - start))
   let written = 0
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const length = characterLength(bytes, at, end)
     if (length > 1)
       written += units.write(bytes.toString('utf8', at, at + length), written, 'utf16le')

@@ -9,5 +9,5 @@ export function describeUnsupportedRuntime(
 ): string | undefined {
   const name = ['Bun', 'Deno'].find((one) => versions[one.toLowerCase()] !== undefined)
   if (name === undefined) return undefined
-  return `${name} is not supported: run the node with Node.js 20.19, 22.12 or later, and call it from ${name} with weir/client or weir/fetch`
+  return `${name} is not supported: run the node with Node.js 26 or later, and call it from ${name} with weir/client or weir/fetch`
 }

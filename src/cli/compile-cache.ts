@@ -1,4 +1,4 @@
-import nodeModule from 'node:module'
+import { enableCompileCache, flushCompileCache } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { isSea } from '../base/runtime.ts'
 
@@ -7,12 +7,6 @@ import { isSea } from '../base/runtime.ts'
  * dropped the functions that only the start needs.
  */
 const STORE_AFTER_MS = 20_000
-
-/** Since Node 22. */
-interface CompileCache {
-  enableCompileCache?(folder: string): unknown
-  flushCompileCache?(): void
-}
 
 /**
  * Keeps what V8 has compiled for the next start, which then needs a fifth less processor time.
@@ -23,10 +17,9 @@ interface CompileCache {
  * store it without most functions that a node needs. So nodes use a separate folder.
  */
 export function keepCompiledCode(isNode: boolean): void {
-  const cache = nodeModule as typeof nodeModule & CompileCache
   // The cache is next to the program, so it is as well protected as the program. In a folder for
   // temporary files, other users could replace the code.
   const folder = new URL(`../cache/${isNode ? 'node' : 'commands'}`, import.meta.url)
-  if (!isSea()) cache.enableCompileCache?.(fileURLToPath(folder))
-  setTimeout(() => cache.flushCompileCache?.(), STORE_AFTER_MS).unref()
+  if (!isSea()) enableCompileCache(fileURLToPath(folder))
+  setTimeout(flushCompileCache, STORE_AFTER_MS).unref()
 }

@@ -30,7 +30,7 @@ for (const [version, throttler, module] of [
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(project))
       const packages = [
         ...['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@${version}`),
-        ...[`@nestjs/throttler@${throttler}`, 'typescript@5', '@types/node@20', await packedWeir()],
+        ...[`@nestjs/throttler@${throttler}`, 'typescript@5', '@types/node@26', await packedWeir()],
       ]
       await runIn(folder, ['npm', 'install', '--no-audit', '--no-fund', ...packages])
       await runIn(folder, [process.execPath, 'node_modules/typescript/bin/tsc'])

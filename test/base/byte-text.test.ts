@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BlockDecoder, decodeBytes, decodePercent, rawByteOf } from '../../src/base/byte-text.ts'
 import { queryReader } from '../../src/rules/matching/field-readers.ts'
@@ -11,8 +11,8 @@ const part = fc.oneof(
   fc.array(edge, { maxLength: 4 }).map((bytes) => Buffer.from(bytes)),
 )
 
-test('any bytes can be restored from their text, also after percent-encoding', () => {
-  fc.assert(
+test('any bytes can be restored from their text, also after percent-encoding', async () => {
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), (parts) => {
       const bytes = Buffer.concat(parts)
       const decoded = decodeBytes(bytes)
@@ -23,8 +23,8 @@ test('any bytes can be restored from their text, also after percent-encoding', (
   )
 })
 
-test('the text is the same wherever blocks end', () => {
-  fc.assert(
+test('the text is the same wherever blocks end', async () => {
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), fc.integer({ min: 1, max: 5 }), (parts, size) => {
       const bytes = Buffer.concat(parts)
       const decoder = new BlockDecoder()
@@ -37,15 +37,15 @@ test('the text is the same wherever blocks end', () => {
   )
 })
 
-test('valid characters stay beside a raw byte', () => {
-  fc.assert(
+test('valid characters stay beside a raw byte', async () => {
+  await fc.assert(
     fc.property(text, (one) => {
       expect(decodeBytes(Buffer.from([...Buffer.from(one), 0xff]))).toBe(`${one}\udcff`)
     }),
   )
 })
 
-test('a query in UTF-8 is read as the URL standard says', () => {
+test('a query in UTF-8 is read as the URL standard says', async () => {
   const word = fc.constantFrom(
     'a',
     'a=',
@@ -60,7 +60,7 @@ test('a query in UTF-8 is read as the URL standard says', () => {
     '?',
     '#',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 8 }), (words) => {
       const query = `?${words.join('')}`
       expect(queryReader(`/${query}`)('a') ?? null).toBe(new URLSearchParams(query).get('a'))

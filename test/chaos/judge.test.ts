@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { overshootOf } from '../../sim/checkers/model/overshoot.ts'
 import type { CheckRecord } from './check-record.ts'
@@ -42,17 +42,17 @@ const logs = fc.array(
 )
 
 describe('what was surely admitted too much', () => {
-  test('is what its definition says', () => {
-    fc.assert(
+  test('is what its definition says', async () => {
+    await fc.assert(
       fc.property(logs, (log) => {
         expect(minimumOvershoot(log, DEMO)).toBeCloseTo(slowly(log), 6)
       }),
     )
   })
 
-  test('is never above the overshoot at any times at which the checks may have been decided', () => {
+  test('is never above the overshoot at any times at which the checks may have been decided', async () => {
     const shares = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: 40 })
-    fc.assert(
+    await fc.assert(
       fc.property(logs, shares, (log, at) => {
         const decided = log.map(({ sentMs, doneMs, cost }, index) => {
           return { atMs: sentMs + (at[index] ?? 0) * (doneMs - sentMs), cost }

@@ -162,7 +162,7 @@ describe('a node without work', () => {
     const stallsMs = vi.spyOn(TickSchedule.prototype, 'recordActivity')
     onTestFinished(() => stallsMs.mockRestore())
     const sleepsMs = new Set<number>()
-    for (let nowMs = 0; nowMs < 2 * REST_AFTER_MS; ) {
+    for (let nowMs = 0; nowMs < 2 * REST_AFTER_MS;) {
       const dueMs = node.replica.nextTickMs(nowMs)
       sleepsMs.add(dueMs - nowMs)
       nowMs = dueMs

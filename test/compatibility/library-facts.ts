@@ -4,7 +4,7 @@ import {
   SignatureKind,
   SymbolFlags,
   type Type,
-} from 'typescript/unstable/sync'
+} from 'typescript/sync'
 import { alongPath, type Fact, inside, type Part, topPart } from './fact.ts'
 import { compile } from './surface/compiler.ts'
 

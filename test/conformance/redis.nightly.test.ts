@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { findRedis } from '../../bench/harness/redis-server.ts'
 import { parseRulesValue } from '../../src/rules/loading/load.ts'
@@ -62,7 +62,7 @@ async function expectSameReplies(lines: readonly string[]): Promise<void> {
 test.skipIf(found !== true)('reads typed words alike', async () => {
   const parts = ['"', "'", '\\', ' ', '\t', 'x', 'n', 'a', '4', 'F', '\\x41', "\\'", '\xe0', '\xa0']
   const words = fc.array(fc.constantFrom(...parts), { maxLength: 12 }).map((all) => all.join(''))
-  const property = fc.asyncProperty(words, (typed) => expectSameReplies([`ECHO ${typed}`]))
+  const property = fc.property(words, (typed) => expectSameReplies([`ECHO ${typed}`]))
   await fc.assert(property, { numRuns: 3_000 })
 })
 
@@ -76,6 +76,6 @@ const COMMANDS = [
 
 test.skipIf(found !== true)('answers commands about the connection alike', async () => {
   const commands = fc.array(fc.constantFrom(...COMMANDS), { minLength: 1, maxLength: 12 })
-  const property = fc.asyncProperty(commands, expectSameReplies)
+  const property = fc.property(commands, expectSameReplies)
   await fc.assert(property, { numRuns: 3_000 })
 })

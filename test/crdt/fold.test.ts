@@ -1,8 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fold, lowestFold, type Meter } from '../../crdt/fold.ts'
 import { oldestLive, SlicedCounters, sliceAt } from '../../crdt/sliced-counter.ts'
 import { createLimit, type Limit } from '../../src/core/limiter/limit.ts'
+import { outcomeOf } from '../support/property-outcome.ts'
 import { propertyRuns } from '../support/property-runs.ts'
 
 const ACTORS = [0, 1, 2]
@@ -177,7 +178,7 @@ function variantFold(variant: Partial<Variant>): Fold {
     referenceFold(counters, meter, nowMs, { ...CORRECT, ...variant }).level
 }
 
-function neverBelowTrueLevel(folding: Fold, clockAheadMsMax = 0): fc.IProperty<[History]> {
+function neverBelowTrueLevel(folding: Fold, clockAheadMsMax = 0): fc.Property<[History]> {
   return fc.property(
     histories(clockAheadMsMax),
     (history) => folding(countersOf(history), history.limit, history.nowMs) >= trueLevel(history),
@@ -185,15 +186,15 @@ function neverBelowTrueLevel(folding: Fold, clockAheadMsMax = 0): fc.IProperty<[
 }
 
 describe('a fold of sliced counters', () => {
-  it('is never below the true level of its admissions (invariant 5)', () => {
-    fc.assert(neverBelowTrueLevel(productionFold), { numRuns: propertyRuns(2_000) })
+  it('is never below the true level of its admissions (invariant 5)', async () => {
+    await fc.assert(neverBelowTrueLevel(productionFold), { numRuns: propertyRuns(2_000) })
   })
 
-  it("is never below the true level even if the actors' clocks run ahead", () => {
-    fc.assert(neverBelowTrueLevel(productionFold, 1_000), { numRuns: propertyRuns(2_000) })
+  it("is never below the true level even if the actors' clocks run ahead", async () => {
+    await fc.assert(neverBelowTrueLevel(productionFold, 1_000), { numRuns: propertyRuns(2_000) })
   })
 
-  it('is above the true level by at most one slice of drain if it reached zero, otherwise by the burst (invariant 6)', () => {
+  it('is above the true level by at most one slice of drain if it reached zero, otherwise by the burst (invariant 6)', async () => {
     const seen = { touched: 0, not: 0 }
     const bounded = fc.property(histories(), (history) => {
       const { limit, nowMs } = history
@@ -204,11 +205,11 @@ describe('a fold of sliced counters', () => {
       expect(level - trueLevel(history)).toBeLessThanOrEqual(bound)
       seen[touchedZero ? 'touched' : 'not'] += 1
     })
-    fc.assert(bounded, { numRuns: 2_000 })
+    await fc.assert(bounded, { numRuns: 2_000 })
     expect(Math.min(seen.touched, seen.not)).toBeGreaterThan(50)
   })
 
-  it('is equal for equal counts, however they arrived', () => {
+  it('is equal for equal counts, however they arrived', async () => {
     const pure = fc.property(
       histories(1_000),
       fc.shuffledSubarray(ACTORS, { minLength: 3 }),
@@ -227,11 +228,11 @@ describe('a fold of sliced counters', () => {
         expect(productionFold(copy, limit, nowMs)).toBe(level)
       },
     )
-    fc.assert(pure, { numRuns: propertyRuns(500) })
+    await fc.assert(pure, { numRuns: propertyRuns(500) })
   })
 
-  it('without counts is zero, because the window is longer than the burst takes to drain', () => {
-    fc.assert(
+  it('without counts is zero, because the window is longer than the burst takes to drain', async () => {
+    await fc.assert(
       fc.property(limits, (limit) => {
         const nowMs = (startSlice(limit) + 1) * limit.sliceMs - 1
         expect(productionFold(new SlicedCounters(limit, ACTORS.length), limit, nowMs)).toBe(0)
@@ -243,17 +244,19 @@ describe('a fold of sliced counters', () => {
 describe('the property that a fold is never below the true level', () => {
   const seeded = { numRuns: 2_000, seed: 1 }
 
-  it('holds for the correct fold', () => {
-    expect(fc.check(neverBelowTrueLevel(variantFold({}), 1_000), seeded).failed).toBe(false)
+  it('holds for the correct fold', async () => {
+    expect((await outcomeOf(neverBelowTrueLevel(variantFold({}), 1_000), seeded)).failed).toBe(
+      false,
+    )
   })
 
   it.each([
     ['starts with an empty meter', { startEmpty: true }, 0],
     ['adds before it drains', { addFirst: true }, 0],
     ['ignores slices ahead of its clock', { ignoreAhead: true }, 1_000],
-  ])('fails for a fold that %s', (_, variant, clockAheadMsMax) => {
+  ])('fails for a fold that %s', async (_, variant, clockAheadMsMax) => {
     const property = neverBelowTrueLevel(variantFold(variant), clockAheadMsMax)
-    expect(fc.check(property, seeded).failed).toBe(true)
+    expect((await outcomeOf(property, seeded)).failed).toBe(true)
   })
 })
 
@@ -261,17 +264,17 @@ describe('the lowest fold', () => {
   const lowestOf = (history: History) =>
     lowestFold(countersOf(history), ACTORS, history.limit, history.nowMs)
 
-  it('is never above the true level', () => {
+  it('is never above the true level', async () => {
     const isSafe = (history: History) => lowestOf(history) <= trueLevel(history)
-    fc.assert(fc.property(histories(), isSafe), { numRuns: propertyRuns(200) })
+    await fc.assert(fc.property(histories(), isSafe), { numRuns: propertyRuns(200) })
   })
 
-  it('lacks at most what drains in one slice if the bucket was empty at the horizon', () => {
+  it('lacks at most what drains in one slice if the bucket was empty at the horizon', async () => {
     const isTight = ({ limit, nowMs, admissions }: History) => {
       const sinceMs = horizon(limit, nowMs, admissions)
       const recent = { limit, nowMs, admissions: admissions.filter(({ atMs }) => atMs >= sinceMs) }
       return lowestOf(recent) >= trueLevel(recent) - limit.drainPerMs * limit.sliceMs
     }
-    fc.assert(fc.property(histories(), isTight), { numRuns: propertyRuns(200) })
+    await fc.assert(fc.property(histories(), isTight), { numRuns: propertyRuns(200) })
   })
 })

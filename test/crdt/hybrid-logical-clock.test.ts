@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   compareTimestamps,
@@ -58,7 +58,7 @@ describe('a hybrid logical clock', () => {
     expect(compareTimestamps(clock.tick(4_000), earlier)).toBeGreaterThan(0)
   })
 
-  it('preserves causality, whatever the wall clocks say', () => {
+  it('preserves causality, whatever the wall clocks say', async () => {
     const steps = fc.array(
       fc.record({ at: fc.nat(2), receiveFrom: fc.option(fc.nat(2)), nowMs: fc.nat(80) }),
       { maxLength: 50 },
@@ -79,7 +79,7 @@ describe('a hybrid logical clock', () => {
         expect(clock.last.wallMs).toBeLessThanOrEqual(latestNowMs)
       }
     })
-    fc.assert(causal, { numRuns: 300 })
+    await fc.assert(causal, { numRuns: 300 })
   })
 
   it('starts before every event', () => {

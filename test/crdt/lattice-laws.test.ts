@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { HybridLogicalClock } from '../../crdt/hybrid-logical-clock.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
@@ -62,7 +62,7 @@ describe('the lattice laws', () => {
   const start = STARTS[0] as number
   const runs = sampledRuns(500)
 
-  it('detect a merge that adds counts instead of taking the maximum', () => {
+  it('detect a merge that adds counts instead of taking the maximum', async () => {
     class SummingMerge extends SlicedLattice {
       override merge(a: SlicedState, b: SlicedState): SlicedState {
         const merged = this.bottom()
@@ -74,32 +74,32 @@ describe('the lattice laws', () => {
         return merged
       }
     }
-    const broken = brokenLaws(new SummingMerge(start), slicedStates(start), runs)
+    const broken = await brokenLaws(new SummingMerge(start), slicedStates(start), runs)
     expect(broken).toContain('idempotent')
     expect(broken).toContain('inflation')
   })
 
-  it('detect a merge in which the last arrival wins', () => {
+  it('detect a merge in which the last arrival wins', async () => {
     class LastArrivalWins extends LwwMapLattice<number> {
       override merge(a: LwwMap<number>, b: LwwMap<number>): LwwMap<number> {
         return new Map([...a, ...b])
       }
     }
-    const broken = brokenLaws(new LastArrivalWins((a, b) => a - b), lwwStates, runs)
+    const broken = await brokenLaws(new LastArrivalWins((a, b) => a - b), lwwStates, runs)
     expect(broken).toContain('commutative')
   })
 
-  it('detect a map that forgets its deletions', () => {
+  it('detect a map that forgets its deletions', async () => {
     class WithoutTombstones extends LwwMapLattice<number> {
       override merge(a: LwwMap<number>, b: LwwMap<number>): LwwMap<number> {
         return new Map([...super.merge(a, b)].filter(([, write]) => write.type === 'set'))
       }
     }
-    const broken = brokenLaws(new WithoutTombstones((a, b) => a - b), lwwStates, runs)
+    const broken = await brokenLaws(new WithoutTombstones((a, b) => a - b), lwwStates, runs)
     expect(broken).toContain('associative')
   })
 
-  it('detect a bottom that is not the least state', () => {
+  it('detect a bottom that is not the least state', async () => {
     class WrongBottom extends SlicedLattice {
       override bottom(): SlicedState {
         const state = super.bottom()
@@ -107,11 +107,11 @@ describe('the lattice laws', () => {
         return state
       }
     }
-    expect(brokenLaws(new WrongBottom(start), slicedStates(start), runs)).toContain('bottom')
+    expect(await brokenLaws(new WrongBottom(start), slicedStates(start), runs)).toContain('bottom')
   })
 
-  it('hold for the correct lattices', () => {
-    expect(brokenLaws(new SlicedLattice(start), slicedStates(start), runs)).toEqual([])
-    expect(brokenLaws(lwwMaps, lwwStates, runs)).toEqual([])
+  it('hold for the correct lattices', async () => {
+    expect(await brokenLaws(new SlicedLattice(start), slicedStates(start), runs)).toEqual([])
+    expect(await brokenLaws(lwwMaps, lwwStates, runs)).toEqual([])
   })
 })

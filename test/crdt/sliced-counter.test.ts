@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   COUNT_MAX,
@@ -91,7 +91,7 @@ function expectEqualToModel(
 }
 
 describe.each(STARTS)('sliced counters around slice %d', (start) => {
-  it('match plain maps of counts', () => {
+  it('match plain maps of counts', async () => {
     const counters = new SlicedCounters(SLICING, RINGS)
     const runs = fc.property(operations, (steps) => {
       const models = Array.from({ length: RINGS }, () => new ModelRing(SLICING))
@@ -111,14 +111,14 @@ describe.each(STARTS)('sliced counters around slice %d', (start) => {
         expectEqualToModel(counters, models, start)
       }
     })
-    fc.assert(runs, { numRuns: propertyRuns(300) })
+    await fc.assert(runs, { numRuns: propertyRuns(300) })
   })
 })
 
 describe.each(STARTS)('received counts around slice %d', (start) => {
   const nearbySlices = slicesAround(start)
 
-  it('converge, whatever is duplicated, lost and repeated, late or reordered', () => {
+  it('converge, whatever is duplicated, lost and repeated, late or reordered', async () => {
     const updates = fc.array(
       fc.record({
         offset: fc.integer({ min: 0, max: REACH }),
@@ -141,10 +141,10 @@ describe.each(STARTS)('received counts around slice %d', (start) => {
         nearbySlices.map((slice) => counters.count(0, slice)),
       )
     })
-    fc.assert(runs, { numRuns: propertyRuns(300) })
+    await fc.assert(runs, { numRuns: propertyRuns(300) })
   })
 
-  it('never lower a count while its slice is live (invariant 9)', () => {
+  it('never lower a count while its slice is live (invariant 9)', async () => {
     const steps = operations.map((all) => all.filter(({ kind }) => kind !== 'clear'))
     const runs = fc.property(steps, (all) => {
       const counters = new SlicedCounters(SLICING, RINGS)
@@ -159,7 +159,7 @@ describe.each(STARTS)('received counts around slice %d', (start) => {
         }
       }
     })
-    fc.assert(runs, { numRuns: propertyRuns(300) })
+    await fc.assert(runs, { numRuns: propertyRuns(300) })
   })
 
   it('of expired slices are ignored', () => {

@@ -137,7 +137,7 @@ async function compile(repository: string, root: string): Promise<void> {
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 
 const OPTIONS = {
-  lib: ['ES2023'],
+  lib: ['ES2026'],
   types: [],
   composite: false,
   declaration: false,

@@ -87,7 +87,7 @@ describe('the npm package', () => {
   })
 
   test('has types for strict programs', async () => {
-    const types = ['fastify@5', 'express@5', '@types/node@20', '@types/express@5']
+    const types = ['fastify@5', 'express@5', '@types/node@26', '@types/express@5']
     await run(project, 'npm', 'install', ...types, COMPILERS.newest)
     for (const [file, ...kind] of KINDS_OF_MODULE) {
       writeFileSync(join(project, file), typedProgram())

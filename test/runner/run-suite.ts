@@ -17,7 +17,7 @@ export interface Outcome {
   readonly failures: readonly string[]
 }
 
-type Options = ReturnType<typeof parseCLI>['options'] & { readonly reporter?: string[] }
+type Options = ReturnType<typeof parseCLI>['options']
 
 interface Run {
   /** A suite of `test/suites.ts`, `all`, or `test` for the quick and the slow tests of some files. */
@@ -84,7 +84,8 @@ async function runFiles(run: Run, progress: Progress | undefined): Promise<Outco
   process.env.NODE_ENV ??= 'test'
   // Without `update: 'none'`, a test whose expected file is missing would write it, and pass.
   const defaults = { mode: run.suite, watch: false, update: 'none' } as const
-  const { reporter = ['default'], ...options } = run.options
+  const { reporter: named = 'default', ...options } = run.options
+  const reporter = [named].flat()
   const savesProgress: Reporter = {
     onTestModuleEnd(file) {
       if (vitest.state.getUnhandledErrors().length > 0) progress?.clear()

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { filesOfShard, parseShard } from './shards.ts'
 
-test('shards have each file once, and differ by at most the longest file', () => {
+test('shards have each file once, and differ by at most the longest file', async () => {
   const times = fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1, maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(times, fc.integer({ min: 1, max: 6 }), (seconds, count) => {
       const files = seconds.map((one, at) => ({ path: `${at}.test.ts`, seconds: one }))
       // Each machine may list the files in another order.

@@ -27,5 +27,4 @@ export interface Played {
 
 /** If a worker hangs or crashes, its last `started` says which experiment is the cause. */
 export type Progress =
-  | { readonly type: 'started'; readonly oracle: OracleName; readonly seed: number }
-  | Played
+  { readonly type: 'started'; readonly oracle: OracleName; readonly seed: number } | Played

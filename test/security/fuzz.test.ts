@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { PROPERTY_SEED, propertyRuns } from '../support/property-runs.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'

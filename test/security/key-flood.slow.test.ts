@@ -46,7 +46,7 @@ describe('a flood of new keys', () => {
     while (made.check(n1, { rule: 'demo', key, cost: 1 }).allowed);
     const table = victim.limiter.rule('demo')?.store.table
     const before = process.memoryUsage().arrayBuffers
-    for (let from = 0; from < FLOOD; ) {
+    for (let from = 0; from < FLOOD;) {
       const { message, keys } = told(from)
       deliver(victim, n2, message, made.nowMs)
       from += keys

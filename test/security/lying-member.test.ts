@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../cluster/message.ts'
 import { REFUTATION_MAX } from '../../cluster/wire/resource-limits.ts'
@@ -73,7 +73,7 @@ function claims(made: VirtualCluster): fc.Arbitrary<Counts> {
 }
 
 describe('a frame of a peer that lies', () => {
-  it('never changes counts of another than its author, in gossip and replies', () => {
+  it('never changes counts of another than its author, in gossip and replies', async () => {
     const { made, victim } = attackedCluster()
     const { incarnation } = made.node(n2).replica.membership.self
     const before = countsOf(victim, made.nowMs, [n1, n3])
@@ -86,10 +86,10 @@ describe('a frame of a peer that lies', () => {
       deliver(victim, n2, message, made.nowMs)
       expect(countsOf(victim, made.nowMs, [n1, n3])).toEqual(before)
     })
-    fc.assert(property, { numRuns: sampledRuns(300) })
+    await fc.assert(property, { numRuns: sampledRuns(300) })
   })
 
-  it('never changes what this life of a node has admitted itself, whatever it relays', () => {
+  it('never changes what this life of a node has admitted itself, whatever it relays', async () => {
     const { made, victim } = attackedCluster()
     const before = countsOf(victim, made.nowMs, [n1])
     const self = victim.replica.membership.self.incarnation
@@ -106,10 +106,10 @@ describe('a frame of a peer that lies', () => {
       deliver(victim, n2, message, made.nowMs)
       expect(countsOf(victim, made.nowMs, [n1])).toEqual(before)
     })
-    fc.assert(property, { numRuns: sampledRuns(300) })
+    await fc.assert(property, { numRuns: sampledRuns(300) })
   })
 
-  it('of any kind and content neither throws nor stops the node from answering', () => {
+  it('of any kind and content neither throws nor stops the node from answering', async () => {
     const { made, victim } = attackedCluster()
     const key = made.keyOwnedBy(n1)
     const senders = fc.constantFrom(n2, n3, 'n9' as NodeId)
@@ -119,7 +119,7 @@ describe('a frame of a peer that lies', () => {
       const answer = victim.check({ rule: 'demo', key, cost: 0 }, made.nowMs)
       expect(['answer', 'pending']).toContain(answer.type)
     })
-    fc.assert(property, { numRuns: sampledRuns(80) })
+    await fc.assert(property, { numRuns: sampledRuns(80) })
   })
 
   it('with a late or made-up answer settles nothing', () => {
@@ -148,7 +148,7 @@ function pruned({ actors, blocks }: Counts): Counts {
     actors,
     blocks: blocks.map((block) => {
       const entries: number[] = []
-      for (let at = 0; at < block.entries.length; ) {
+      for (let at = 0; at < block.entries.length;) {
         const end = at + 5 + (block.entries[at + 4] as number)
         if ((block.entries[at + 2] as number) < actors.length)
           entries.push(...block.entries.slice(at, end))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 const CODE_POINTS = 0x11_0000
 const FIRST_SURROGATE = 0xd800

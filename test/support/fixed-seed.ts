@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { PROPERTY_SEED } from './property-runs.ts'
 
 // Without a seed, fast-check takes one from the clock.

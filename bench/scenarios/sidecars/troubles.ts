@@ -26,7 +26,7 @@ function experienceText({ failedPercent, inexactPercent }: Experience): string {
 async function msUntilExact(fleet: Fleet): Promise<number> {
   const startMs = performance.now()
   let waitedMs = 0
-  for (let seconds = 0; seconds < EXACT_SECONDS && waitedMs < EXACT_WAIT_MS_MAX; ) {
+  for (let seconds = 0; seconds < EXACT_SECONDS && waitedMs < EXACT_WAIT_MS_MAX;) {
     const { failedPercent, inexactPercent } = await sendChecks(fleet, () => delay(1_000))
     seconds = failedPercent + inexactPercent === 0 ? seconds + 1 : 0
     if (seconds === 0) waitedMs = performance.now() - startMs

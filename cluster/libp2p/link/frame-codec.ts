@@ -64,7 +64,7 @@ export class FrameDecoder {
    */
   *decode(chunk: Uint8Array): Generator<Uint8Array> {
     const end = chunk.byteLength
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const frame = this.#frame
       if (frame !== undefined) {
         const bytes = Math.min(end - at, frame.byteLength - this.#receivedBytes)

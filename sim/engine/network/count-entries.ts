@@ -17,7 +17,7 @@ export interface CountEntry {
 /** Reads the flat numbers of a block, without the code under test. */
 export function countEntriesOf({ sliceMs, base, entries }: CountsBlock): CountEntry[] {
   const all: CountEntry[] = []
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const [hashHi, hashLo, actor] = entries.slice(at, at + 3) as [number, number, number]
     at += 3
     for (let limit = 0; limit < sliceMs.length; limit++) {

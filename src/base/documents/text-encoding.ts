@@ -116,9 +116,7 @@ const CONTEXT_CHARS = 20
  * @throws RangeError if the charset is unknown, TypeError if the bytes are not valid in it.
  */
 export function decodeCharset(bytes: Uint8Array, charset: string): string {
-  const decoder = new TextDecoder(getBOMEncoding(bytes) ?? charset, STRICT)
-  // Some versions of Node read `windows-1252` as Latin-1, without € and ’, but not in streams.
-  return decoder.decode(bytes, STREAM) + decoder.decode()
+  return new TextDecoder(getBOMEncoding(bytes) ?? charset, STRICT).decode(bytes)
 }
 
 /** Ends each line with LF that ends with CR alone, as on old Macs. All characters keep their offsets. */

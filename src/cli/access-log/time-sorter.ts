@@ -151,7 +151,7 @@ class RecordFile<Item> {
   async *#blocks(): AsyncGenerator<string> {
     const decoder = new StringDecoder()
     const buffer = Buffer.allocUnsafe(READ_BYTES)
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const { bytesRead } = await this.#file.read(buffer, 0, READ_BYTES, position)
       if (bytesRead === 0) return
       position += bytesRead

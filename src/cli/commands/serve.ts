@@ -76,7 +76,7 @@ export async function serve(
   }
   reportStartedInTime(supervised, startWaitMs)
   const exit = await (keepsTrying ? repeatStart(run, first, { log, stop, startWait }) : run())
-  if (exit === 'ok' && process.connected) process.disconnect()
+  if (exit === 'ok' && process.connected) process.disconnect?.()
   return exit
 }
 

@@ -133,7 +133,7 @@ export function encodeCounts(messages: readonly Counts[]): Buffer {
 
 export function decodeCounts(content: Buffer): Counts[] {
   const messages: Counts[] = []
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const start = at + LENGTH_BYTES
     at = start > content.length ? start : start + content.readUInt32BE(at)
     if (at > content.length) throw damaged()

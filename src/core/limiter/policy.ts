@@ -53,8 +53,7 @@ export const DEFAULT_ON_PARTITION = 'fair' satisfies OnPartition
  * `isPerNode`, each node other than the owner may admit that number.
  */
 export type Overshoot =
-  | { readonly tokens: number; readonly isPerNode?: true }
-  | { readonly percent: number }
+  { readonly tokens: number; readonly isPerNode?: true } | { readonly percent: number }
 
 /**
  * A named group of limits. A check of the rule is allowed if all limits allow it, and then takes

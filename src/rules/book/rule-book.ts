@@ -400,8 +400,7 @@ function isSimple({ rule, tiers, overrides, runTimeKeys, grants, canaries }: Cou
 }
 
 type KeyResolution =
-  | Expansion
-  | { readonly type: 'none'; readonly why: Unmatched['why']; readonly detail: string }
+  Expansion | { readonly type: 'none'; readonly why: Unmatched['why']; readonly detail: string }
 
 function resolveKey(
   { name, key, onMissingKey, skipsWithoutAnyKey }: RuleDefinition,

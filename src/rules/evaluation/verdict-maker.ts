@@ -20,8 +20,7 @@ import { type CountedCheck, RuleSteps, refusalOf, Step, StepRunner } from './ste
 
 /** What one rule has to decide. Without counting, its answer is already known. */
 export type PreparedCheck =
-  | CountedCheck
-  | { readonly type: 'answered'; readonly answer: RuleAnswer }
+  CountedCheck | { readonly type: 'answered'; readonly answer: RuleAnswer }
 
 /** Rules that admit a request together or not at all. A call of Envoy has one group for each descriptor. */
 export interface CheckGroup {

@@ -23,7 +23,7 @@ const VALID_ZONES = new Map<string, string>()
 /** The time zones that this machine knows, by their IANA names. */
 export const timeZones = {
   has(name: string): boolean {
-    // Only some versions of Node accept an offset such as +02:00.
+    // `Intl` also accepts an offset such as +02:00, which is no zone.
     if (!/^[A-Za-z][ -~]*$/.test(name)) return false
     if (VALID_ZONES.has(name.toLowerCase())) return true
     try {

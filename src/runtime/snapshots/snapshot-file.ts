@@ -51,7 +51,7 @@ export async function readChunks(
 }
 
 async function writeAt(handle: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     const { bytesWritten } = await handle.write(
       bytes,
       written,

@@ -61,8 +61,7 @@ type Url = string | readonly string[]
 
 /** The options, or the same without `url`, which then comes from the variable `WEIR_URL`. */
 export type WithDefaultUrl<Options extends { readonly url: Url }> =
-  | Options
-  | (Omit<Options, 'url'> & { readonly url?: Url | undefined })
+  Options | (Omit<Options, 'url'> & { readonly url?: Url | undefined })
 
 const URL_VARIABLE = 'WEIR_URL'
 

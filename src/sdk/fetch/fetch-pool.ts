@@ -201,7 +201,7 @@ async function textOf({ body }: Response): Promise<string> {
   const reader = body.getReader()
   const decoder = new TextDecoder()
   let text = ''
-  for (let bytes = 0; bytes <= BODY_BYTES_MAX; ) {
+  for (let bytes = 0; bytes <= BODY_BYTES_MAX;) {
     const { done, value } = await reader.read()
     if (done) return text + decoder.decode()
     bytes += value.length

@@ -3,14 +3,7 @@ import { MetricRegistry } from './metric-registry.ts'
 
 /** `options`, `rules` and `files` keep a node from running. With the other causes, it limits by itself. */
 export type StartCause =
-  | 'options'
-  | 'rules'
-  | 'files'
-  | 'secret'
-  | 'dns'
-  | 'peers'
-  | 'refused'
-  | 'clock'
+  'options' | 'rules' | 'files' | 'secret' | 'dns' | 'peers' | 'refused' | 'clock'
 
 /** What keeps a node from starting or joining. */
 export interface StartProblem {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import { parseLargeJson } from '../../../src/base/documents/large-json.ts'
@@ -40,8 +40,8 @@ function expectSame(large: YamlDocument | undefined, text: string): void {
   }
 }
 
-test('a document has the same values and positions', () => {
-  fc.assert(
+test('a document has the same values and positions', async () => {
+  await fc.assert(
     fc.property(fc.dictionary(word, value, { minKeys: 1 }), fc.boolean(), (written, isFlow) => {
       const text = stringify(written, {
         collectionStyle: isFlow ? 'flow' : 'block',
@@ -54,8 +54,8 @@ test('a document has the same values and positions', () => {
   )
 })
 
-test('JSON has the same values and positions as in YAML', () => {
-  fc.assert(
+test('JSON has the same values and positions as in YAML', async () => {
+  await fc.assert(
     fc.property(fc.dictionary(word, value), fc.constantFrom(0, 2), (written, indent) => {
       const text = JSON.stringify(written, undefined, indent)
       fc.pre(!UNPRINTABLE.test(text))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import { readInParts } from '../../../src/base/documents/long-lists.ts'
@@ -30,8 +30,8 @@ function pathsOf(value: unknown, path: readonly string[] = []): (readonly string
   return [path, ...items.flatMap(([name, inner]) => pathsOf(inner, [...path, name]))]
 }
 
-test('a document in parts has the same values and positions', () => {
-  fc.assert(
+test('a document in parts has the same values and positions', async () => {
+  await fc.assert(
     fc.property(
       document,
       fc.constantFrom(0, 20, 1_000),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ResponseReader } from '../../../bench/load/response-reader.ts'
 
@@ -12,9 +12,9 @@ function answersIn(pieces: readonly Buffer[]): string[] {
   return pieces.flatMap((piece) => (reader.read(piece) ? [`${reader.status} ${reader.bytes}`] : []))
 }
 
-test('an answer is complete with its last byte, however its bytes are cut', () => {
+test('an answer is complete with its last byte, however its bytes are cut', async () => {
   const answer = Buffer.from(withBody('{"allowed":true}'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: answer.length - 1 })), (cuts) => {
       const ends = [...new Set(cuts), answer.length].sort((a, b) => a - b)
       const pieces = ends.map((end, at) => answer.subarray(ends[at - 1] ?? 0, end))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { interleave, median, ratios, spread } from '../../../bench/results/interleave.ts'
 
@@ -31,9 +31,9 @@ describe('a median', () => {
 
   test('of nothing is no number', () => expect(median([])).toBeNaN())
 
-  test('has as many values below as above, and leaves the values as they were', () => {
+  test('has as many values below as above, and leaves the values as they were', async () => {
     const finite = fc.double({ noNaN: true, noDefaultInfinity: true, min: -1e9, max: 1e9 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(finite, { minLength: 1 }), (values) => {
         const before = [...values]
         const middle = median(values)

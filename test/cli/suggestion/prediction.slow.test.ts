@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -115,7 +115,7 @@ async function decideAtNode(drawn: Scenario, lines: readonly string[]) {
 
 test('with the printed commands, a node refuses of the same requests what was predicted', async () => {
   const seen = new Set<boolean>()
-  const property = fc.asyncProperty(scenario, async (drawn) => {
+  const property = fc.property(scenario, async (drawn) => {
     fc.pre(drawn.bursts.some(({ user }) => user > 0))
     const lines = await suggest(drawn)
     expect(lines[0], lines.join('\n')).toBe('ok')

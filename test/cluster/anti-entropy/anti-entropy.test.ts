@@ -89,7 +89,7 @@ function receive(to: Replica, from: Replica, message: Message): void {
 /** Ticks and delivers messages until both replicas are idle. Returns the messages. */
 function exchange(a: Replica, b: Replica): Message[] {
   const log: Message[] = []
-  for (let idleRounds = 0; idleRounds < 3; ) {
+  for (let idleRounds = 0; idleRounds < 3;) {
     for (const { antiEntropy } of [a, b]) antiEntropy.tick(noPeers, NOW_MS)
     const [fromA, fromB] = [sent(a), sent(b)]
     for (const message of fromA) receive(b, a, message)

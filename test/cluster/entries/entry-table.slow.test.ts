@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { EntryTable } from '../../../cluster/entries/entry-table.ts'
@@ -27,8 +27,8 @@ function tableOf(writes: readonly EntryWrite[]): EntryTable {
 }
 
 describe('an entry table', () => {
-  it('keeps the same writes as the last-writer-wins map, and digests that depend on nothing else', () => {
-    fc.assert(
+  it('keeps the same writes as the last-writer-wins map, and digests that depend on nothing else', async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 30 }), (writes) => {
         const table = tableOf(writes)
         let map = lattice.bottom()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { TextStore } from '../../../cluster/entries/text-store.ts'
 import { anyCodePoint } from '../../support/any-code-point.ts'
@@ -9,7 +9,7 @@ const text = fc.oneof(
   fc.constantFrom('x', 'ÿ'.repeat(17), '€'.repeat(9_000), 'long '.repeat(6_000)),
 )
 
-it('returns each text unchanged, also in space that other texts have left', () => {
+it('returns each text unchanged, also in space that other texts have left', async () => {
   const actions = fc.array(fc.tuple(text, fc.nat()), { maxLength: 200 })
   const property = fc.property(actions, (all) => {
     const store = new TextStore()
@@ -21,7 +21,7 @@ it('returns each text unchanged, also in space that other texts have left', () =
       for (const one of kept) expect(store.get(one.position, one.text.length)).toBe(one.text)
     }
   })
-  fc.assert(property, { numRuns: propertyRuns(200) })
+  await fc.assert(property, { numRuns: propertyRuns(200) })
 })
 
 it('needs no more memory when texts are replaced by others of the same length', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../../cluster/message.ts'
 import { seededRandom } from '../../../cluster/random.ts'
@@ -79,7 +79,7 @@ class DisagreeingNodes {
   }
 
   advance(byMs: number, isLost: (from: number, to: number) => boolean): void {
-    for (const untilMs = this.nowMs + byMs; this.nowMs < untilMs; ) {
+    for (const untilMs = this.nowMs + byMs; this.nowMs < untilMs;) {
       this.nowMs += TICK_MS
       for (const node of this.nodes) node.tick(this.nowMs)
       this.settle(isLost)
@@ -112,7 +112,7 @@ const allLinked = IDS.map(() => IDS.map(() => true))
 const requests = fc.array(fc.tuple(fc.nat(3), fc.nat(20)), { minLength: 1, maxLength: 20 })
 
 describe('nodes with different rings', () => {
-  it('answer every check exactly once, and forward none more often than allowed (invariants 12, 13)', () => {
+  it('answer every check exactly once, and forward none more often than allowed (invariants 12, 13)', async () => {
     const property = fc.property(matrix, requests, (views, submitted) => {
       const cluster = new DisagreeingNodes(views, allLinked)
       for (const [at, key] of submitted) cluster.submit(at, `key ${key}`)
@@ -123,10 +123,10 @@ describe('nodes with different rings', () => {
       expect(cluster.hops.every((hops) => hops >= 1 && hops <= HOPS_MAX)).toBe(true)
       expect(cluster.hops.length).toBeLessThanOrEqual(HOPS_MAX * submitted.length)
     })
-    fc.assert(property, { numRuns: sampledRuns(60) })
+    await fc.assert(property, { numRuns: sampledRuns(60) })
   })
 
-  it('never send a check back to its sender', () => {
+  it('never send a check back to its sender', async () => {
     const property = fc.property(matrix, fc.nat(3), fc.nat(50), (views, at, key) => {
       const cluster = new DisagreeingNodes(views, allLinked)
       cluster.submit(at, `key ${key}`)
@@ -134,10 +134,10 @@ describe('nodes with different rings', () => {
       const [first, second] = cluster.paths
       expect(second === undefined || second[1] !== first?.[0]).toBe(true)
     })
-    fc.assert(property, { numRuns: sampledRuns(60) })
+    await fc.assert(property, { numRuns: sampledRuns(60) })
   })
 
-  it('answer every check within 600 ms even if frames are lost between any of them', () => {
+  it('answer every check within 600 ms even if frames are lost between any of them', async () => {
     const property = fc.property(
       matrix,
       links,
@@ -155,7 +155,7 @@ describe('nodes with different rings', () => {
         expect(cluster.hops.every((hops) => hops <= HOPS_MAX)).toBe(true)
       },
     )
-    fc.assert(property, { numRuns: sampledRuns(30) })
+    await fc.assert(property, { numRuns: sampledRuns(30) })
   })
 })
 

@@ -25,7 +25,7 @@ function threeNodes(ageMs = 60_000) {
     membership,
     mayBeAlive: () => membership.possiblyAlive().has(n3),
     pass(ms: number, heard: readonly NodeId[] = [n2]) {
-      for (const endMs = nowMs + ms; nowMs < endMs; ) {
+      for (const endMs = nowMs + ms; nowMs < endMs;) {
         nowMs += 500
         for (const id of heard) membership.recordContact(id, nowMs)
         membership.tick(nowMs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, test } from 'vitest'
 import type { ClusterEvent } from '../../../cluster/event.ts'
 import { Membership } from '../../../cluster/membership/membership.ts'
@@ -346,7 +346,7 @@ function sendRecords(from: Membership, to: Membership, nowMs: number): void {
 }
 
 describe('the tables of nodes that communicate', () => {
-  it('converge, with every live node active, whatever they contained before', () => {
+  it('converge, with every live node active, whatever they contained before', async () => {
     const property = fc.property(
       eventSequences,
       fc.array(fc.tuple(anyNode, anyNode)),
@@ -366,7 +366,7 @@ describe('the tables of nodes that communicate', () => {
         expect(tables[0]?.records.map(({ state }) => state)).toEqual(IDS.map(() => 'active'))
       },
     )
-    fc.assert(property, { numRuns: 80 })
+    await fc.assert(property, { numRuns: 80 })
   })
 })
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Membership } from '../../../cluster/membership/membership.ts'
 import { STANDINGS } from '../../../cluster/membership/standing.ts'
@@ -57,11 +57,11 @@ function play(seed: number, inputs: number): Set<string> {
   return seen
 }
 
-test('standings, sets, votes and the ring agree after any inputs', () => {
+test('standings, sets, votes and the ring agree after any inputs', async () => {
   const agree = fc.property(fc.nat(), (seed) => {
     expect(() => play(seed, 300)).not.toThrow()
   })
-  fc.assert(agree, { numRuns: 5 })
+  await fc.assert(agree, { numRuns: 5 })
 })
 
 test('these inputs lead to every standing', () => {

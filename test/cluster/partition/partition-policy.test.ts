@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   limitFraction,
@@ -36,9 +36,9 @@ describe('one side of a partition', () => {
     expect(fractionOf(policy, reached, members)).toBeCloseTo(weight)
   })
 
-  test('admits at most one limit together with all others, under share (invariant 14)', () => {
+  test('admits at most one limit together with all others, under share (invariant 14)', async () => {
     const sides = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 2, maxLength: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(sides, (sizes) => {
         const members = sizes.reduce((sum, size) => sum + size, 0)
         const sum = sizes.reduce((all, size) => all + fractionOf('share', size, members), 0)

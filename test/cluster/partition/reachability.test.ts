@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CONNECTION_REFUSED_DOUBT_MS, Membership } from '../../../cluster/membership/membership.ts'
 import { FIRST_LINK_GRACE_MS } from '../../../cluster/membership/standing.ts'
@@ -90,8 +90,8 @@ const steps = fc.array(
   { maxLength: 40 },
 )
 
-test('the members that may be alive and those that are unreachable always match the reference model', () => {
-  fc.assert(
+test('the members that may be alive and those that are unreachable always match the reference model', async () => {
+  await fc.assert(
     fc.property(steps, (list) => {
       const model = new ReachabilityModel()
       let nowMs = START_MS

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../cluster/random.ts'
 import { Placement } from '../../../cluster/ring/placement.ts'
@@ -63,7 +63,7 @@ describe('a placement', () => {
     expect(new Placement(ids as NodeId[]).owner(hash)).toBe(expected[0])
   })
 
-  it('matches the reference implementation, whichever ring was computed before', () => {
+  it('matches the reference implementation, whichever ring was computed before', async () => {
     const sets = fc.array(nodeIds, { minLength: 1, maxLength: 4 })
     const property = fc.property(sets, fc.array(anyHash, { maxLength: 10 }), (members, keys) => {
       for (const ids of members) {
@@ -75,10 +75,10 @@ describe('a placement', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: propertyRuns(30) })
+    await fc.assert(property, { numRuns: propertyRuns(30) })
   })
 
-  it('does not depend on the order or repetition of its members', () => {
+  it('does not depend on the order or repetition of its members', async () => {
     const property = fc.property(nodeIds, anyHash, (ids, hash) => {
       const first = new Placement(ids)
       const other = new Placement([...ids].reverse().flatMap((id) => [id, id]))
@@ -86,10 +86,10 @@ describe('a placement', () => {
       expect(other.members).toEqual(first.members)
       expect(other.preferenceList(hash, 9)).toEqual(first.preferenceList(hash, 9))
     })
-    fc.assert(property, { numRuns: propertyRuns(30) })
+    await fc.assert(property, { numRuns: propertyRuns(30) })
   })
 
-  it('lists distinct members, the owner first, and at most as many as there are', () => {
+  it('lists distinct members, the owner first, and at most as many as there are', async () => {
     const property = fc.property(nodeIds, anyHash, fc.nat(12), (ids, hash, count) => {
       const placement = new Placement(ids)
       const list = placement.preferenceList(hash, count)
@@ -98,7 +98,7 @@ describe('a placement', () => {
       expect(list.every((id) => placement.has(id))).toBe(true)
       if (count > 0) expect(list[0]).toBe(placement.owner(hash))
     })
-    fc.assert(property, { numRuns: propertyRuns(30) })
+    await fc.assert(property, { numRuns: propertyRuns(30) })
   })
 
   it('without members has no owners', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { InFlightTable } from '../../../cluster/routing/in-flight-table.ts'
 
@@ -48,12 +48,12 @@ describe('the in-flight table', () => {
     expect(inFlight.size).toBe(0)
   })
 
-  it('contains the same as a map, in the same order', () => {
+  it('contains the same as a map, in the same order', async () => {
     const step = fc.oneof(
       fc.record({ type: fc.constant('add' as const), skip: fc.integer({ min: 1, max: 90 }) }),
       fc.record({ type: fc.constant('take' as const), ago: fc.integer({ min: 0, max: 400 }) }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const inFlight = new InFlightTable<number>()
         const map = new Map<number, number>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LatencyHistogram } from '../../../cluster/routing/latency-histogram.ts'
 import {
@@ -31,14 +31,14 @@ describe('the forward timeout', () => {
     expect(timeoutAfter([...times(310, 10), ...times(10, 40)])).toBe(120)
   })
 
-  it('is always within its bounds, whatever is measured', () => {
+  it('is always within its bounds, whatever is measured', async () => {
     const anyLatency = fc.double({ min: -5, max: 10_000, noNaN: true })
     const property = fc.property(fc.array(anyLatency, { maxLength: 300 }), (answers) => {
       const timeoutMs = timeoutAfter(answers)
       expect(timeoutMs).toBeGreaterThanOrEqual(FORWARD_TIMEOUT_MS_MIN)
       expect(timeoutMs).toBeLessThanOrEqual(TIMEOUT_MS_MAX)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   it('adapts when a peer becomes slower or faster', () => {

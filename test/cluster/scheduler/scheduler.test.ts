@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { pushedCounts } from '../../../cluster/anti-entropy/push.ts'
 import type { Message } from '../../../cluster/message.ts'
@@ -170,13 +170,13 @@ test('the frames of a blocked peer are dropped', () => {
   expect(done).toEqual(['n2 repair'])
 })
 
-test('each frame arrives once, in the order of its peer', () => {
+test('each frame arrives once, in the order of its peer', async () => {
   const arrival = fc.record({
     peer: fc.constantFrom(n1, n2, n3),
     frame: fc.constantFrom(REPAIR, REPLY, SETTINGS),
     next: fc.constantFrom('frame', 'frame', 'frame', 'turn', 'flush', 'connection'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(arrival, { size: 'medium' }), (arrivals) => {
       const { node, scheduler, done, endTurn } = slowNode()
       for (const { peer, frame, next } of arrivals) {
@@ -194,14 +194,14 @@ test('each frame arrives once, in the order of its peer', () => {
   )
 })
 
-test('the first bytes of a frame show its kind', () => {
+test('the first bytes of a frame show its kind', async () => {
   const carriers: Partial<Record<Message['type'], string>> = {
     'hand-over-sent': 'digest',
     'hand-over-confirmed': 'repair',
     'key-request': 'key-fetch',
     'key-sent': 'key-fetch',
   }
-  fc.assert(
+  await fc.assert(
     fc.property(anyMessage, (message) => {
       expect(peekKind(encodeMessage(message))).toBe(carriers[message.type] ?? message.type)
     }),

@@ -17,7 +17,7 @@ function run(rowMs: number, lagMs = 0, { rowCount = 500, isUrgent = false } = {}
   const load = new Load()
   const budget = new WorkBudget({ load, rowCount: () => rowCount, isUrgent: () => isUrgent })
   const steps: number[] = []
-  for (let nowMs = 0; nowMs < RUN_MS; ) {
+  for (let nowMs = 0; nowMs < RUN_MS;) {
     load.onTick(lagMs, nowMs)
     budget.startTick(nowMs)
     const rows = budget.take('push', nowMs)

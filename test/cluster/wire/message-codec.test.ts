@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr, Unpackr } from 'msgpackr'
 import { describe, expect, it } from 'vitest'
 import type { ForwardedCheck, ForwardMessage } from '../../../cluster/message.ts'
@@ -66,12 +66,12 @@ function packed(value: unknown): Uint8Array {
 }
 
 describe('a message', () => {
-  it.each(kinds)('of type %s is decoded unchanged', (_, kind) => {
+  it.each(kinds)('of type %s is decoded unchanged', async (_, kind) => {
     const property = fc.property(kind, (message) => {
       const decoded = decodeChecked(encodeMessage(message, undefined, PROTOCOL_VERSION))
       expect(decoded).toEqual({ type: 'message', message })
     })
-    fc.assert(property, { numRuns: propertyRuns(150) })
+    await fc.assert(property, { numRuns: propertyRuns(150) })
   })
 
   it('does not contain its sender in the counts, and is still decoded unchanged', () => {
@@ -114,7 +114,7 @@ describe('a message', () => {
 })
 
 describe('invalid bytes', () => {
-  it('are malformed if a message is cut anywhere or has additional bytes', () => {
+  it('are malformed if a message is cut anywhere or has additional bytes', async () => {
     const property = fc.property(
       anyMessage,
       fc.nat(),
@@ -125,10 +125,10 @@ describe('invalid bytes', () => {
         expect(decodeChecked(Buffer.concat([frame, more])).type).toBe('malformed')
       },
     )
-    fc.assert(property, { numRuns: propertyRuns(300) })
+    await fc.assert(property, { numRuns: propertyRuns(300) })
   })
 
-  it('never throw nor exceed the limits, with any flipped bits', () => {
+  it('never throw nor exceed the limits, with any flipped bits', async () => {
     const flips = fc.array(fc.tuple(fc.nat(), fc.nat(7)), { minLength: 1, maxLength: 4 })
     const property = fc.property(anyMessage, flips, (message, bits) => {
       const frame = Uint8Array.from(encodeMessage(message, undefined, PROTOCOL_VERSION))
@@ -137,15 +137,15 @@ describe('invalid bytes', () => {
       }
       decodeChecked(frame)
     })
-    fc.assert(property, { numRuns: propertyRuns(1_000) })
+    await fc.assert(property, { numRuns: propertyRuns(1_000) })
   })
 
-  it('never throw nor exceed the limits if they are random', () => {
+  it('never throw nor exceed the limits if they are random', async () => {
     const property = fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(7), (bytes, kind) => {
       decodeChecked(bytes)
       decodeChecked(Uint8Array.from([0x97, 1, kind, ...bytes]))
     })
-    fc.assert(property, { numRuns: propertyRuns(1_000) })
+    await fc.assert(property, { numRuns: propertyRuns(1_000) })
   })
 
   const lengthClaim = (type: number) => Uint8Array.of(type, 255, 255, 255, 255)
@@ -239,7 +239,7 @@ function sizeOf(value: unknown): number {
 }
 
 describe('a field of a message', () => {
-  it('with a wrong type or range makes the message malformed', () => {
+  it('with a wrong type or range makes the message malformed', async () => {
     const property = fc.property(
       anyMessage,
       fc.nat(),
@@ -250,10 +250,10 @@ describe('a field of a message', () => {
         expect(decoded.type).toBe('malformed')
       },
     )
-    fc.assert(property, { numRuns: propertyRuns(2_000) })
+    await fc.assert(property, { numRuns: propertyRuns(2_000) })
   })
 
-  it('after the end of the message is ignored, because a later release may add fields', () => {
+  it('after the end of the message is ignored, because a later release may add fields', async () => {
     const property = fc.property(
       anyMessage,
       fc.constantFrom(7, 'new', [1, [2]]),
@@ -264,10 +264,10 @@ describe('a field of a message', () => {
         expect(decoded).toEqual({ type: 'message', message })
       },
     )
-    fc.assert(property, { numRuns: propertyRuns(500) })
+    await fc.assert(property, { numRuns: propertyRuns(500) })
   })
 
-  it('after the end of a nested array makes the message malformed', () => {
+  it('after the end of a nested array makes the message malformed', async () => {
     const property = fc.property(anyMessage, fc.nat(), (message, at) => {
       const fields = unpackr.unpack(encodeMessage(message, undefined, PROTOCOL_VERSION))
       const lists = arraysIn(fields)
@@ -280,7 +280,7 @@ describe('a field of a message', () => {
       lists[at % lists.length]?.push(FRAME_CHECKS_MAX)
       expect(decodeChecked(packed(fields)).type).toBe('malformed')
     })
-    fc.assert(property, { numRuns: propertyRuns(500) })
+    await fc.assert(property, { numRuns: propertyRuns(500) })
   })
 
   it('for leases is absent without leases, as in earlier versions', () => {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import { FRAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
@@ -84,7 +84,7 @@ const rules = fc.constantFrom(
 )
 
 describe('a snapshot', () => {
-  test('gives the next incarnation all known counts, in whatever chunks it is read', () => {
+  test('gives the next incarnation all known counts, in whatever chunks it is read', async () => {
     const property = fc.property(rules, steps, chunkBytes, (rule, history, bytes) => {
       const group = new GossipingLimiters(rule).play(history)
       const { nowMs, keys, limiters } = group
@@ -93,10 +93,10 @@ describe('a snapshot', () => {
       mergeSnapshot(next, read(file, nowMs, bytes), nowMs)
       expect(liveCounts(next, keys, nowMs)).toEqual(group.live(0))
     })
-    fc.assert(property, { numRuns: propertyRuns(150) })
+    await fc.assert(property, { numRuns: propertyRuns(150) })
   })
 
-  test('lowers no count, and adds nothing if it is loaded again', () => {
+  test('lowers no count, and adds nothing if it is loaded again', async () => {
     const property = fc.property(rules, steps, steps, (rule, first, after) => {
       const group = new GossipingLimiters(rule).play(first)
       const file = Buffer.concat(takeSnapshot(group.limiters[0] as Limiter, group.nowMs))
@@ -109,7 +109,7 @@ describe('a snapshot', () => {
       mergeSnapshot(group.limiters[1] as Limiter, snapshot, group.nowMs)
       expect(group.live(1)).toEqual(once)
     })
-    fc.assert(property, { numRuns: propertyRuns(100) })
+    await fc.assert(property, { numRuns: propertyRuns(100) })
   })
 
   test('contains at least the counts that each key had when it was started', () => {

@@ -1,11 +1,12 @@
-import { API, type Project } from 'typescript/unstable/sync'
+import { createFileSystemLayer } from 'typescript/fs'
+import { API, type Printer, type Project } from 'typescript/sync'
 
 const CONFIG = '/surface/tsconfig.json'
 
 const COMPILER_OPTIONS = {
   module: 'nodenext',
-  target: 'es2022',
-  lib: ['es2023'],
+  target: 'es2026',
+  lib: ['es2026'],
   types: ['node'],
   strict: true,
 }
@@ -14,19 +15,17 @@ const COMPILER_OPTIONS = {
 export function compile<Result>(
   files: readonly string[],
   texts: Readonly<Record<string, string>>,
-  read: (project: Project) => Result,
+  read: (project: Project, printer: Printer) => Result,
 ): Result {
   const config = JSON.stringify({ compilerOptions: COMPILER_OPTIONS, files })
-  const virtual = new Map([[CONFIG, config], ...Object.entries(texts)])
-  const fs = {
-    readFile: (path: string) => virtual.get(path),
-    fileExists: (path: string) => virtual.has(path) || undefined,
-  }
-  const api = new API({ cwd: import.meta.dirname, fs })
+  const fileSystem = createFileSystemLayer([[CONFIG, config], ...Object.entries(texts)])
+  const api = new API({ cwd: import.meta.dirname })
   try {
-    const project = api.updateSnapshot({ openProjects: [CONFIG] }).getProject(CONFIG)
+    const project = api
+      .createSnapshot({ openProjects: [CONFIG], fileSystem })
+      .getConfiguredProject(CONFIG)
     if (project === undefined) throw new Error('the compiler has not opened the project')
-    return read(project)
+    return read(project, api.printer)
   } finally {
     api.close()
   }

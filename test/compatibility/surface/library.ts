@@ -1,6 +1,6 @@
-import { type Node, SyntaxKind } from 'typescript/unstable/ast'
-import * as is from 'typescript/unstable/ast/is'
-import { type Emitter, type Symbol as Name, SymbolFlags } from 'typescript/unstable/sync'
+import { type Node, SyntaxKind } from 'typescript/ast'
+import * as is from 'typescript/ast/is'
+import { type Symbol as Name, type Printer, SymbolFlags } from 'typescript/sync'
 import { compile } from './compiler.ts'
 import { ENTRY_POINTS } from './product.ts'
 
@@ -18,7 +18,7 @@ const OWN_FILE = /\/dist\/types\/(?!node_modules\/)/
 /** Lists what programs can import, and every declaration that it uses. */
 export function library(): string[] {
   const files = ENTRY_POINTS.flatMap(({ types = [] }) => types)
-  return compile(files, {}, ({ program, checker, emitter }) => {
+  return compile(files, {}, ({ program, checker }, printer) => {
     /** By the id of the symbol, in the order of the entry points. */
     const reached = new Map<number, { readonly name: string; readonly lines: readonly string[] }>()
     const reach = (found: Name) => {
@@ -27,7 +27,7 @@ export function library(): string[] {
         .filter(({ kind, path }) => KINDS.includes(kind) && OWN_FILE.test(path))
         .flatMap((declaration) => declaration.resolve() ?? [])
       if (nodes.length > 0 && !reached.has(symbol.id)) {
-        const lines = nodes.flatMap((node) => declarationLines(node, emitter))
+        const lines = nodes.flatMap((node) => declarationLines(node, printer))
         reached.set(symbol.id, { name: symbol.name, lines })
         nodes.forEach(reachNames)
       }
@@ -51,7 +51,7 @@ export function library(): string[] {
       const augmented = source?.statements.filter(is.isModuleDeclaration) ?? []
       return [
         ...names.sort(),
-        ...augmented.map((node) => `augment ${entry} ${print(node, emitter)}`),
+        ...augmented.map((node) => `augment ${entry} ${print(node, printer)}`),
       ]
     })
     const sorted = [...reached.values()].sort(
@@ -62,17 +62,17 @@ export function library(): string[] {
 }
 
 /** Writes each member on its own line, so that a difference shows it. */
-function declarationLines(node: Node, emitter: Emitter): string[] {
-  const text = print(node, emitter)
+function declarationLines(node: Node, printer: Printer): string[] {
+  const text = print(node, printer)
   if (is.isVariableDeclaration(node)) return [`const ${text};`]
   if (!is.isInterfaceDeclaration(node) && !is.isClassDeclaration(node)) return [text]
-  const members = [...node.members].map((member) => print(member, emitter))
+  const members = [...node.members].map((member) => print(member, printer))
   const visible = members.filter((member) => !/^(#private|private )/.test(member))
   return [text.slice(0, text.indexOf('{') + 1), ...visible.map((member) => `  ${member}`), '}']
 }
 
 /** On one line, without comments. */
-function print(node: Node, emitter: Emitter): string {
-  const text = emitter.printNode(node).replace(/\s+/g, ' ')
+function print(node: Node, printer: Printer): string {
+  const text = printer.printNode(node).replace(/\s+/g, ' ')
   return text.replace(/^(?:(?:export|default|declare) )+|(?<=\[) | (?=\])/g, '')
 }

@@ -56,7 +56,7 @@ async function world(count = 3) {
   const handled = new Map<NodeId, number>()
   /** Lets virtual time pass. */
   const pass = async (ms: number) => {
-    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs;) {
       const stepMs = Math.min(100, endMs - cluster.nowMs)
       cluster.advance(stepMs)
       vi.advanceTimersByTime(stepMs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { check, limiterOf, NOW_MS } from '../../support/core/limiters.ts'
 import { BUCKET_AND_WINDOWS, limitBy, policyOf, ruleOf } from '../../support/core/policies.ts'
@@ -24,7 +24,7 @@ describe('a check that one of several limits refuses', () => {
     expect(check(limiter, 1)).toMatchObject({ limit: 1, remaining: 0, retryAfterMs: waitMs })
   })
 
-  test('is allowed after the returned time and not before, and less is allowed at once', () => {
+  test('is allowed after the returned time and not before, and less is allowed at once', async () => {
     const policy = fc
       .tuple(
         fc.constantFrom(...BUCKET_AND_WINDOWS),
@@ -35,7 +35,7 @@ describe('a check that one of several limits refuses', () => {
     const checks = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(2_000)), {
       maxLength: 12,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(policy, policy, checks, (one, other, all) => {
         const limiter = () => {
           const created = limiterOf([ruleOf(one, other)])

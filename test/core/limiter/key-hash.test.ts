@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   createRuleHasher,
@@ -84,14 +84,14 @@ function halfSipHash(key: KeyHash, text: string, c: number, d: number): KeyHash 
 }
 
 describe('a key hasher', () => {
-  it('computes HalfSipHash-1-3, like a simple implementation that matches the published vectors of 2-4', () => {
+  it('computes HalfSipHash-1-3, like a simple implementation that matches the published vectors of 2-4', async () => {
     const outputs = PUBLISHED_VECTORS.map((_, at) => {
       return outputBytes(halfSipHash(KEY, countingText(2 * at), 2, 4))
     })
     expect(outputs).toEqual(PUBLISHED_VECTORS)
     const text = fc.string({ unit: anyCodePoint, maxLength: 300 })
     const word = fc.integer({ min: 0, max: 0xffff_ffff })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ hi: word, lo: word }), text, (key, input) => {
         expect(new KeyHasher(key).hash(input)).toEqual(halfSipHash(key, input, 1, 3))
       }),

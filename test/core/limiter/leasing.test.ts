@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { meterOf } from '../../../sim/checkers/model/meter.ts'
 import type { Limiter } from '../../../src/core/limiter/limiter.ts'
@@ -163,7 +163,7 @@ const step = fc.record({
 })
 
 describe.each(LEASABLE)('leases of a %s', (_, policy) => {
-  test('cause no overshoot, whenever they are used and whatever is given back', () => {
+  test('cause no overshoot, whenever they are used and whatever is given back', async () => {
     const property = fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const limiter = limiterWithLeases(policy)
       const meter = meterOf(policy)
@@ -190,10 +190,10 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
         expect(meter.levelAt(nowMs)).toBeLessThanOrEqual(policy.burst + ROUNDING)
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(400) })
+    await fc.assert(property, { numRuns: sampledRuns(400) })
   })
 
-  test('do not make `retryAfterMs` too short', () => {
+  test('do not make `retryAfterMs` too short', async () => {
     const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const limiter = limiterWithLeases(policy)
       let nowMs = NOW_MS
@@ -207,6 +207,6 @@ describe.each(LEASABLE)('leases of a %s', (_, policy) => {
       if (decision.type === 'allowed') return
       expect(check(limiter, cost, nowMs + decision.retryAfterMs).type).toBe('allowed')
     })
-    fc.assert(property, { numRuns: sampledRuns(400) })
+    await fc.assert(property, { numRuns: sampledRuns(400) })
   })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   createLimit,
@@ -50,7 +50,7 @@ describe('a limit', () => {
     },
   )
 
-  it('is exact and keeps counts long enough, for any rate, burst and gossip interval', () => {
+  it('is exact and keeps counts long enough, for any rate, burst and gossip interval', async () => {
     const policies = fc
       .tuple(
         fc.integer({ min: 1, max: 1_000_000 }),
@@ -78,6 +78,6 @@ describe('a limit', () => {
         expect(keptMs).toBeGreaterThanOrEqual(GOSSIP_INTERVALS_RETAINED * gossipMs)
       },
     )
-    fc.assert(sound, { numRuns: 500 })
+    await fc.assert(sound, { numRuns: 500 })
   })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../src/core/limiter/admission.ts'
 import { applyLateCounts, beforeMerge } from '../../../src/core/limiter/level/late-counts.ts'
@@ -89,9 +89,9 @@ const WINDOWS: Readonly<Record<string, Algorithm>> = {
 describe.each(Object.entries(WINDOWS))('%s', (_, algorithm) => {
   const sideOf = (count: number) => limiterOf([ruleOf(limitBy(algorithm, count, 31 * 86_400_000))])
 
-  test('gives a side its share of the tokens that are left, and counts them down', () => {
+  test('gives a side its share of the tokens that are left, and counts them down', async () => {
     const nodes = fc.integer({ min: 1, max: 23 })
-    fc.assert(
+    await fc.assert(
       fc.property(nodes, nodes, fc.nat(60), (reached, others, used) => {
         const state = stateOf(sideOf(60))
         const key = state.hash('key')

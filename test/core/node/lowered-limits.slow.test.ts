@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { UNPARTITIONED } from '../../../src/core/limiter/admission.ts'
@@ -130,7 +130,7 @@ test.for(BUCKET_AND_WINDOWS)(
 
 test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
   'the full limit has room for all that is admitted: %j',
-  (algorithm) => {
+  async (algorithm) => {
     const step = fc.record({
       percent: fc.integer({ min: 1, max: 100 }),
       afterMs: fc.integer({ min: 0, max: 300 }),
@@ -149,7 +149,7 @@ test.for(BUCKET_AND_WINDOWS.slice(0, 3))(
         sendCounts(limiter, peer, atMs)
       }
     })
-    fc.assert(property, { numRuns: 50 })
+    await fc.assert(property, { numRuns: 50 })
   },
 )
 
@@ -180,7 +180,7 @@ test('a percent that goes up and down adds no tokens', () => {
   expect(admitted).toBeLessThanOrEqual(5_000 + 500)
 })
 
-test.for(BUCKET_AND_WINDOWS)('an adaptation leaves only what was used: %j', (algorithm) => {
+test.for(BUCKET_AND_WINDOWS)('an adaptation leaves only what was used: %j', async (algorithm) => {
   const step = fc.record({
     action: fc.constantFrom('check' as const, 'penalise' as const, 'refund' as const),
     percent: fc.integer({ min: 1, max: 99 }),
@@ -201,7 +201,7 @@ test.for(BUCKET_AND_WINDOWS)('an adaptation leaves only what was used: %j', (alg
     }
     expect(check(lowered.limiter, 0, atMs)).toEqual(check(written, 0, atMs))
   })
-  fc.assert(property, { numRuns: 100 })
+  await fc.assert(property, { numRuns: 100 })
 })
 
 function loweredCluster(percent: number) {

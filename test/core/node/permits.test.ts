@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { Adjustment, CheckRequest } from '../../../src/core/limiter/check.ts'
@@ -125,7 +125,7 @@ describe('permits that expire', () => {
   /** One slice, so that each job has a slice of its own. */
   const STEP_MS = 100
 
-  test.for([1, 3])('with their age, %i nodes count exactly the running jobs', (nodes) => {
+  test.for([1, 3])('with their age, %i nodes count exactly the running jobs', async (nodes) => {
     // A job of 40 steps outlives its permit, and one of 999 has crashed.
     const lengths = fc.array(fc.constantFrom(1, 2, 7, 25, 40, 999), { minLength: 60 })
     const property = fc.property(lengths, (steps) => {
@@ -143,7 +143,7 @@ describe('permits that expire', () => {
         if (check().allowed) jobs.push({ start: now, end: now + length })
       }
     })
-    fc.assert(property, { numRuns: 10 })
+    await fc.assert(property, { numRuns: 10 })
   })
 
   test('without their age, those of crashed jobs expire at the next owner, too', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { withInternalRules } from '../../../src/core/limiter/adjustments/settlement.ts'
@@ -65,17 +65,17 @@ function play(
   })
 }
 
-test('questions change no later answer', () => {
+test('questions change no later answer', async () => {
   const anyPercent = fc.constantFrom(100, 100, 50)
   const property = fc.property(anyLimits, anyPercent, anySteps, (limits, percent, steps) => {
     const plain = clusterWith(1, { limits }, percent)
     const asking = clusterWith(1, { limits }, percent)
     expect(play(asking, steps, () => asking.check(0))).toEqual(play(plain, steps))
   })
-  fc.assert(property, { numRuns: propertyRuns(100) })
+  await fc.assert(property, { numRuns: propertyRuns(100) })
 })
 
-test('a question has the fewest tokens of all limits, and is refused only for a debt', () => {
+test('a question has the fewest tokens of all limits, and is refused only for a debt', async () => {
   const property = fc.property(anyLimits, anySteps, (limits, steps) => {
     const setup = clusterWith(1, { limits })
     const state = setup.cluster.node(setup.asked).limiter.rule('demo')
@@ -86,7 +86,7 @@ test('a question has the fewest tokens of all limits, and is refused only for a 
       expect({ allowed, remaining }).toEqual({ allowed: left >= 0, remaining: Math.max(0, left) })
     })
   })
-  fc.assert(property, { numRuns: propertyRuns(100) })
+  await fc.assert(property, { numRuns: propertyRuns(100) })
 })
 
 const bucket = (count: number, periodMs: number) => ({ rate: { count, periodMs }, burst: count })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RefusalCache } from '../../../src/core/node/remote-decision-cache.ts'
 
@@ -46,7 +46,7 @@ describe('RefusalCache', () => {
     }
   })
 
-  it('repeats a refusal only for the same rule, key and cost', () => {
+  it('repeats a refusal only for the same rule, key and cost', async () => {
     const check = fc.tuple(
       fc.constantFrom('a', 'b'),
       fc.nat(2),
@@ -60,6 +60,6 @@ describe('RefusalCache', () => {
       const lastInSlot = refused.filter(([, , lo]) => (lo & 15) === (asked[2] & 15)).at(-1)
       expect(cached !== undefined).toBe(lastInSlot?.join() === asked.join())
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 })

@@ -39,11 +39,9 @@ const withoutNetwork = (() => {
     return next(specifier, context)
   }`
   const data = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`
-  // Node 20 has only `register`, and Node 26 warns about it.
   return data(`import * as hook from ${JSON.stringify(data(hook))}
     import module from 'node:module'
-    if (module.registerHooks) module.registerHooks(hook)
-    else module.register(${JSON.stringify(data(hook))})`)
+    module.registerHooks(hook)`)
 })()
 
 function weirWithoutNetwork(...words: string[]) {

@@ -33,7 +33,7 @@ const cluster = temporaryCluster(3, RULES, [...LISTENERS, ...PATIENT_FORWARDS])
 async function useUp(nodes: readonly RealNode[], key: string): Promise<Answer[]> {
   const answers: Answer[] = []
   const clients = [...nodes, ...nodes, ...nodes].map(async (node) => {
-    for (let isAllowed = true; isAllowed && answers.length < 10 * LIMIT; ) {
+    for (let isAllowed = true; isAllowed && answers.length < 10 * LIMIT;) {
       const answer = await checkAt(node, { rule: 'api', key })
       answers.push(answer)
       isAllowed = answer.allowed

@@ -95,7 +95,7 @@ describe.each([
   })
 
   test('has types for every compiler and kind of module', () => {
-    const types = ['@types/node@20', '@types/express@5']
+    const types = ['@types/node@26', '@types/express@5']
     const aliases = Object.entries(COMPILERS).map(([alias, spec]) => `${alias}@npm:${spec}`)
     run(project, 'npm', 'install', 'fastify@5', 'express@5', ...types, ...aliases)
     // npm removes a link that is not in package.json.

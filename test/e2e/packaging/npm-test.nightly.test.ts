@@ -131,9 +131,9 @@ test('nothing is tested when the build fails', () => {
 })
 
 test('a Node that cannot build is told which one can', () => {
-  // What such a Node lacks.
-  const { status, lines } = npmTest({}, ['--no-experimental-require-module'])
-  expect(lines[0]).toMatch(/^failed: weir: this is Node [\d.]+; install one of \^20\.19/)
+  const older = `Object.defineProperty(process.versions, 'node', { value: '24.9.0' })`
+  const { status, lines } = npmTest({}, ['--import', `data:text/javascript,${older}`])
+  expect(lines[0]).toMatch(/^failed: weir: this is Node 24\.9\.0; install Node 26 or later/)
   expect(status).toBe(1)
 })
 

@@ -88,7 +88,7 @@ async function expectCaps(traffic: Traffic, rule: Rule, nodes: readonly RealNode
   const sums: number[] = []
   for (const owner of nodes) {
     const untilMs = performance.now() + DEADLINE_MS
-    for (let floods = 0; floods < FLOODS; ) {
+    for (let floods = 0; floods < FLOODS;) {
       const caps = await traffic.flood(rule, owner, nodes)
       const sum = caps.reduce((all, cap) => all + cap)
       const what = `the caps ${caps} of ${rule} for a key of ${owner.name}`

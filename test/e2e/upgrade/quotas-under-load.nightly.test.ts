@@ -82,7 +82,7 @@ class Customers {
   async useUp(): Promise<void> {
     const ofKinds = [...this.admitted].map(async ([kind, customers]) => {
       for (const at of customers.keys())
-        for (let tries = 0; tries <= QUOTA && (await this.#check(kind, at)); ) tries++
+        for (let tries = 0; tries <= QUOTA && (await this.#check(kind, at));) tries++
     })
     await Promise.all(ofKinds)
   }

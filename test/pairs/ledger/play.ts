@@ -210,7 +210,7 @@ class Play {
 
   /** Asks for what is certainly left, and waits as long as refusals say. */
   async #useUp(node: number): Promise<void> {
-    for (let retries = 0; this.wrong.length === 0; ) {
+    for (let retries = 0; this.wrong.length === 0;) {
       const free = freeOf(this.#main.account(node))
       const cost = Math.max(1, free.min)
       const { allowed, reason, retryAfterMs } = await this.#check({ action: 'check', node, cost })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RateLimitHeaders } from '../../../src/protocols/http/rate-limit-headers.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
@@ -40,14 +40,14 @@ test.each([
   expect(start(limit).fieldsFor(cost).ratelimit).toBe(`"a";${parameters}`)
 })
 
-test('a bucket has another token after this time, and not a second before', () => {
+test('a bucket has another token after this time, and not a second before', async () => {
   const limit = fc.record({
     rate: fc.tuple(fc.integer({ min: 1, max: 30 }), fc.constantFrom('m', 'h', '7s')),
     burst: fc.integer({ min: 1, max: 50 }),
     algorithm: fc.constantFrom('token-bucket', 'leaky-bucket'),
   })
   const taken = fc.tuple(fc.nat(50), fc.nat(60_000))
-  fc.assert(
+  await fc.assert(
     fc.property(limit, taken, ({ rate, ...rest }, [cost, passedMs]) => {
       const { node, check, fieldsFor } = start({ rate: rate.join('/'), ...rest })
       check(Math.min(cost, rest.burst))

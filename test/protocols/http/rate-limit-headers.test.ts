@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseList, serializeList } from 'structured-headers'
 import { describe, expect, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
@@ -79,32 +79,35 @@ describe('the fields of the draft', () => {
   test.each([
     ['draft-11', 'r', 't'],
     ['draft-12', 'a', 'w'],
-  ] as const)('are equal to the output of a serialiser for %s', (family, available, window) => {
-    fc.assert(
-      fc.property(rules, measures, (rule, measured) => {
-        const limitIndex = measured.limitIndex % rule.limits.length
-        const answer = { ...ANSWER, ...measured, rule: rule.name, limitIndex }
-        const headers = headersOf([rule], family).headersFor(answer)
+  ] as const)(
+    'are equal to the output of a serialiser for %s',
+    async (family, available, window) => {
+      await fc.assert(
+        fc.property(rules, measures, (rule, measured) => {
+          const limitIndex = measured.limitIndex % rule.limits.length
+          const answer = { ...ANSWER, ...measured, rule: rule.name, limitIndex }
+          const headers = headersOf([rule], family).headersFor(answer)
 
-        const policies = rule.limits.map((limit, i) => {
-          const { tokens, seconds } = quotaOf(limit)
-          const parameters = new Map([['q', Math.min(tokens, INTEGER_MAX)]])
-          if (seconds !== undefined) parameters.set('w', Math.min(seconds, INTEGER_MAX))
-          return [policyName(rule, i), parameters] as [string, Map<string, number>]
-        })
-        expect(headers['ratelimit-policy']).toBe(serializeList(policies))
+          const policies = rule.limits.map((limit, i) => {
+            const { tokens, seconds } = quotaOf(limit)
+            const parameters = new Map([['q', Math.min(tokens, INTEGER_MAX)]])
+            if (seconds !== undefined) parameters.set('w', Math.min(seconds, INTEGER_MAX))
+            return [policyName(rule, i), parameters] as [string, Map<string, number>]
+          })
+          expect(headers['ratelimit-policy']).toBe(serializeList(policies))
 
-        const seconds = answer.allowed
-          ? secondsUntilMore(answer, rule.limits[limitIndex] as LimitPolicy)
-          : Math.max(1, Math.ceil(answer.retryAfterMs / 1_000))
-        const state = new Map([
-          [available, Math.min(answer.remaining, INTEGER_MAX)],
-          [window, Math.min(seconds, INTEGER_MAX)],
-        ])
-        expect(headers.ratelimit).toBe(serializeList([[policyName(rule, limitIndex), state]]))
-      }),
-    )
-  })
+          const seconds = answer.allowed
+            ? secondsUntilMore(answer, rule.limits[limitIndex] as LimitPolicy)
+            : Math.max(1, Math.ceil(answer.retryAfterMs / 1_000))
+          const state = new Map([
+            [available, Math.min(answer.remaining, INTEGER_MAX)],
+            [window, Math.min(seconds, INTEGER_MAX)],
+          ])
+          expect(headers.ratelimit).toBe(serializeList([[policyName(rule, limitIndex), state]]))
+        }),
+      )
+    },
+  )
 
   test('can be parsed, also for rule names that a structured field cannot contain', () => {
     const rule: Rule = { name: 'für-alle', limits: RULES[0]?.limits ?? [] }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/protocols/redis/protocol/inline-command.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
@@ -48,7 +48,7 @@ const command = fc
 test('each command has one reply, whatever its words are', async () => {
   const commands = fc.array(command, { maxLength: 30 })
   await fc.assert(
-    fc.asyncProperty(commands, async (sent) => {
+    fc.property(commands, async (sent) => {
       const client = await RedisClient.open(started.url)
       // A transaction may be open.
       const end = [encodeCommand(['RESET']), encodeCommand(['ECHO', 'the end'])]

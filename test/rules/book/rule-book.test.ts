@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { blockCounterName } from '../../../src/rules/book/counter-name.ts'
 import type { Matched } from '../../../src/rules/book/find-limits.ts'
@@ -266,8 +266,8 @@ describe('any request', () => {
     { requiredKeys: [] },
   )
 
-  it('gives a match, a reason or a missing value for each rule', () => {
-    fc.assert(
+  it('gives a match, a reason or a missing value for each rule', async () => {
+    await fc.assert(
       fc.property(facts, (facts) => {
         const { matched, missing, unmatched } = book.resolve(request(facts), NOON)
         const resolved = names([...matched, ...missing, ...unmatched]).sort()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Answer, CheckRequest, CounterAdjustment } from '../../../src/core/limiter/check.ts'
 import type { RuleAnswer } from '../../../src/rules/evaluation/rule-answer.ts'
@@ -42,8 +42,8 @@ function play(fields: object, checks: readonly { cost: number; afterMs: number }
   return answer as RuleAnswer
 }
 
-test('every refusal has the exact time after which the same check is allowed', () => {
-  fc.assert(
+test('every refusal has the exact time after which the same check is allowed', async () => {
+  await fc.assert(
     fc.property(rule, steps, (fields, checks) => {
       const { allowed, retryAfterMs } = play(fields, checks)
       fc.pre(!allowed)

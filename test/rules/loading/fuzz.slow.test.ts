@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLimit } from '../../../src/core/limiter/limit.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
@@ -177,39 +177,41 @@ it('a file that uses every feature is valid', () => {
 })
 
 describe('loading rules either succeeds or throws a RulesError', () => {
-  it('for any text', () => {
-    fc.assert(
+  it('for any text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: anyCodePoint }), (text) =>
         loadsOrExplains(() => parseRules(text, 'f'), true),
       ),
     )
   })
 
-  it('for text that resembles YAML', () => {
-    fc.assert(
+  it('for text that resembles YAML', async () => {
+    await fc.assert(
       fc.property(yamlish, (text) => loadsOrExplains(() => parseRules(text, 'f'), true)),
       { numRuns: 1_000 },
     )
   })
 
-  it('for valid rules with a few edits', () => {
-    fc.assert(
+  it('for valid rules with a few edits', async () => {
+    await fc.assert(
       fc.property(mutated, (text) => loadsOrExplains(() => parseRules(text, 'f'), true)),
       { numRuns: 1_000 },
     )
   })
 
-  it('for rules with any numbers', () => {
+  it('for rules with any numbers', async () => {
     const rules = fc
       .array(limit, { minLength: 1, maxLength: 3 })
       .map((limits) => [{ name: 'a', limits }])
-    fc.assert(
+    await fc.assert(
       fc.property(rules, (value) => loadsOrExplains(() => parseRulesValue(value))),
       { numRuns: 1_000 },
     )
   })
 
-  it('for any value', () => {
-    fc.assert(fc.property(fc.anything(), (value) => loadsOrExplains(() => parseRulesValue(value))))
+  it('for any value', async () => {
+    await fc.assert(
+      fc.property(fc.anything(), (value) => loadsOrExplains(() => parseRulesValue(value))),
+    )
   })
 })

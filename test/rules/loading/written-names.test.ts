@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { renderError } from '../../../src/base/documents/diagnostic.ts'
 import { parseRules } from '../../../src/rules/loading/load.ts'
@@ -27,9 +27,9 @@ describe('the name of a tier that YAML reads as a number', () => {
     },
   )
 
-  it('is equal with and without quotes, and different names stay different', () => {
+  it('is equal with and without quotes, and different names stay different', async () => {
     const name = fc.stringMatching(/^[0-9][0-9.ex_-]{0,8}$/)
-    fc.assert(
+    await fc.assert(
       fc.property(name, name, (one, other) => {
         expect(tiersOf(one)).toEqual(tiersOf(`"${one}"`))
         expect(tiersOf(one)[0] === tiersOf(other)[0]).toBe(one === other)

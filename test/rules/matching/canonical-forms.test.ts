@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { canonicalHost } from '../../../src/rules/matching/host-name.ts'
 import { canonicalMethod, matchesMethod } from '../../../src/rules/matching/http-method.ts'
@@ -7,8 +7,11 @@ import { containsNetwork, parseNetwork } from '../../../src/rules/matching/ip-ne
 import { canonicalPath, patternSegments } from '../../../src/rules/matching/url-path.ts'
 
 /** Asserts that two values have the same form exactly if they are the same thing. */
-function expectOneForm(canonical: (text: string) => unknown, notations: fc.Arbitrary<Notation>) {
-  fc.assert(
+async function expectOneForm(
+  canonical: (text: string) => unknown,
+  notations: fc.Arbitrary<Notation>,
+) {
+  await fc.assert(
     fc.property(notations, notations, (left, right) => {
       expect(canonical(left.text) === canonical(right.text)).toBe(left.thing === right.thing)
     }),
@@ -35,7 +38,7 @@ describe('an address', () => {
     return address.split(':').map((group) => group.padStart(4, '0').toUpperCase())
   }
 
-  it('has one form in all notations', () => {
+  it('has one form in all notations', async () => {
     const v4 = notationsOf(fc.constantFrom('203.0.113.7', '203.0.113.70', '10.0.0.1'), [
       (ip) => ip,
       (ip) => ` ${ip} `,
@@ -60,7 +63,7 @@ describe('an address', () => {
       (ip) => `${ip}/128`,
       (ip) => `ipv6:%5B${ip}%5D:443`,
     ])
-    expectOneForm(canonicalAddress, fc.oneof(v4, v6))
+    await expectOneForm(canonicalAddress, fc.oneof(v4, v6))
   })
 
   it.each([
@@ -128,7 +131,7 @@ describe('a network', () => {
 })
 
 describe('a host', () => {
-  it('has one form in all notations', () => {
+  it('has one form in all notations', async () => {
     const hosts = ['shop.example', 'münchen.example', 'shop.example.com', '*.example', '10.0.0.1']
     const notations = notationsOf(fc.constantFrom(...hosts), [
       (host) => host,
@@ -142,7 +145,7 @@ describe('a host', () => {
       (host) => host.normalize('NFD'),
       (host) => host.replace('münchen', 'xn--mnchen-3ya'),
     ])
-    expectOneForm(canonicalHost, notations)
+    await expectOneForm(canonicalHost, notations)
   })
 
   it.each([
@@ -165,7 +168,7 @@ function bytesOf(path: string): string {
 }
 
 describe('a path', () => {
-  it('has one form in all notations', () => {
+  it('has one form in all notations', async () => {
     const paths = [
       '/login',
       '/login/',
@@ -191,7 +194,7 @@ describe('a path', () => {
       (path) => `${path}#top`,
       (path) => `https://shop.example${path}`,
     ])
-    expectOneForm(canonicalPath, notations)
+    await expectOneForm(canonicalPath, notations)
   })
 
   it('keeps the text that browsers send', () => {
@@ -208,7 +211,7 @@ describe('a path', () => {
     }
   })
 
-  it('differs if its bytes differ', () => {
+  it('differs if its bytes differ', async () => {
     const text = fc.array(
       fc.constantFrom(
         '%E9',
@@ -226,7 +229,7 @@ describe('a path', () => {
       ),
       { minLength: 1, maxLength: 4 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (left, right) => {
         const [one, other] = [left, right].map((parts) => `/${parts.join('')}`)
         expect(canonicalPath(one ?? '') === canonicalPath(other ?? '')).toBe(
@@ -258,8 +261,8 @@ describe('a method', () => {
     expect(matchesMethod(methods, method)).toBe(isMatch)
   })
 
-  it('has one form in all notations', () => {
+  it('has one form in all notations', async () => {
     const ways = [(name: string) => name, (name: string) => name.toLowerCase()]
-    expectOneForm(canonicalMethod, notationsOf(fc.constantFrom('GET', 'HEAD', 'POST'), ways))
+    await expectOneForm(canonicalMethod, notationsOf(fc.constantFrom('GET', 'HEAD', 'POST'), ways))
   })
 })

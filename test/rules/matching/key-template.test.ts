@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { KEY_BYTES_MAX } from '../../../src/core/limiter/check.ts'
 import { expandKey, parseKeyTemplate } from '../../../src/rules/matching/key-template.ts'
@@ -131,7 +131,7 @@ function keyOfTuple(text: string, values: readonly string[], isFallback = false)
 }
 
 describe('two requests', () => {
-  it('with different values never share a key', () => {
+  it('with different values never share a key', async () => {
     const pair = fc.oneof(
       fc.tuple(tuples, tuples),
       // The same text with other boundaries between the values.
@@ -140,7 +140,7 @@ describe('two requests', () => {
         [text.slice(0, b), text.slice(b), ''],
       ]),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(templates, pair, (text, [left, right]) => {
         const used = NAMES.filter((name) => text.includes(`{query.${name}}`)).length
         const textsOf = (values: readonly string[]) => JSON.stringify(values.slice(0, used))
@@ -151,8 +151,8 @@ describe('two requests', () => {
     )
   })
 
-  it('never share a key if only one of them uses the fallback template', () => {
-    fc.assert(
+  it('never share a key if only one of them uses the fallback template', async () => {
+    await fc.assert(
       fc.property(templates, templates, tuples, tuples, (first, other, left, right) => {
         expect(keyOfTuple(first, left)).not.toBe(keyOfTuple(other, right, true))
       }),
@@ -160,8 +160,8 @@ describe('two requests', () => {
     )
   })
 
-  it('have keys that a node accepts', () => {
-    fc.assert(
+  it('have keys that a node accepts', async () => {
+    await fc.assert(
       fc.property(templates, tuples, (text, values) => {
         const key = keyOfTuple(text, values)
         if (typeof key !== 'string') throw new Error('nothing is missing')
@@ -232,7 +232,7 @@ describe('a key with a reserved prefix', () => {
 })
 
 describe('any text', () => {
-  it('is a template or has an error message', () => {
+  it('is a template or has an error message', async () => {
     const text = fc
       .array(
         fc.oneof(
@@ -242,7 +242,7 @@ describe('any text', () => {
         { maxLength: 12 },
       )
       .map((parts) => parts.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(text, (text) => {
         const parsed = parseKeyTemplate(text)
         if (typeof parsed === 'string') expect(parsed).not.toMatch(/undefined|\[object/)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PatternTable } from '../../../src/rules/book/override-table.ts'
 import { containsNetwork, parseNetwork } from '../../../src/rules/matching/ip-network.ts'
@@ -19,8 +19,8 @@ const network = fc.oneof(
     .map(([text, v4, v6]) => `${text}/${text.includes(':') ? v6 : v4}`),
 )
 
-test('the smallest network of an address is found', () => {
-  fc.assert(
+test('the smallest network of an address is found', async () => {
+  await fc.assert(
     fc.property(fc.array(network), network, fc.nat(3), (texts, client, refused) => {
       const items = texts.map((text, value) => {
         const parsed = parseNetwork(text)
@@ -42,11 +42,11 @@ test('the smallest network of an address is found', () => {
   )
 })
 
-test('the matching pattern with the most text is found', () => {
+test('the matching pattern with the most text is found', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '*'), maxLength: 6 })
   const pattern = fc.tuple(text, text).map(([before, after]) => `${before}*${after}`)
   const key = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(pattern), key, fc.nat(3), (patterns, wanted, refused) => {
       const accepts = (value: number) => value % 4 !== refused
       const items = patterns.map((one, index) => [one, index] as const)

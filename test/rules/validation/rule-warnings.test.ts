@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseRules } from '../../../src/rules/loading/load.ts'
 import { findWarnings } from '../../../src/rules/validation/rule-warnings.ts'
@@ -48,7 +48,7 @@ overrides: [{ rule: a, key: x, ${twice} }]\n`
     ])
   })
 
-  it('appears only if the limit never denies what the others allow', () => {
+  it('appears only if the limit never denies what the others allow', async () => {
     const bucket = fc.record({
       count: fc.integer({ min: 1, max: 5 }),
       periodMs: fc.integer({ min: 1, max: 5 }),
@@ -58,7 +58,7 @@ overrides: [{ rule: a, key: x, ${twice} }]\n`
       fc.record({ cost: fc.integer({ min: 0, max: 5 }), ms: fc.integer({ min: 0, max: 5 }) }),
       { maxLength: 50 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(bucket, { minLength: 2, maxLength: 3 }), steps, (buckets, checks) => {
         const written = buckets.map(
           (one) => `{ rate: ${one.count}/${one.periodMs}ms, burst: ${one.burst} }`,

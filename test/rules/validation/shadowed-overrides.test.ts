@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { RuleBook } from '../../../src/rules/book/rule-book.ts'
@@ -36,11 +36,11 @@ describe('the error about a shadowed override', () => {
     [['key: "*a*", expires: 2027-01-01T00:00:00Z', 'key: "a*"']],
   ])('does not appear otherwise: %j', (overrides) => expect(overridesOf(...overrides)).toEqual([]))
 
-  it('appears only if no key uses the override', () => {
+  it('appears only if no key uses the override', async () => {
     const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '*'), minLength: 1, maxLength: 4 })
     const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 6 })
     const patterns = fc.uniqueArray(pattern, { minLength: 2, maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(patterns, fc.array(key, { maxLength: 50 }), (written, keys) => {
         const definition = definitionOf(written.map((one) => `key: "${one}"`))
         const book = new RuleBook(definition)

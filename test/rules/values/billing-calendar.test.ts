@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Temporal } from 'temporal-polyfill'
 import { describe, expect, test } from 'vitest'
 import {
@@ -54,7 +54,7 @@ describe('the periods of a billing day', () => {
     ])
   })
 
-  test('equal those that Temporal calculates, in any zone', () => {
+  test('equal those that Temporal calculates, in any zone', async () => {
     const zones = [
       'UTC',
       'Europe/Berlin',
@@ -64,7 +64,7 @@ describe('the periods of a billing day', () => {
     ]
     const seconds = fc.integer({ min: Date.UTC(2015, 0) / 1_000, max: Date.UTC(2035, 0) / 1_000 })
     const units = fc.constantFrom<BillingUnit>('month', 'year')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...zones), units, seconds, seconds, (zone, unit, since, at) => {
         const first = Temporal.Instant.fromEpochMilliseconds(since * 1_000).toZonedDateTimeISO(zone)
         const startOf = (periods: number) =>

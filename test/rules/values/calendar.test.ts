@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createCalendar } from '../../../src/rules/values/calendar.ts'
 import { CALENDAR_UNITS, longestUnitMs } from '../../../src/rules/values/calendar-unit.ts'
@@ -57,8 +57,8 @@ describe('a calendar', () => {
   const zones = fc.constantFrom('UTC', 'Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe')
   const times = fc.integer({ min: 0, max: Date.parse('2100-01-01T00:00:00Z') })
 
-  it('has units without gaps and with consecutive indexes', () => {
-    fc.assert(
+  it('has units without gaps and with consecutive indexes', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...CALENDAR_UNITS), zones, times, (unit, zone, atMs) => {
         const calendar = createCalendar(unit, zone)
         const now = calendar.at(atMs)
@@ -72,8 +72,8 @@ describe('a calendar', () => {
     )
   })
 
-  it('gives results that do not depend on earlier calls', () => {
-    fc.assert(
+  it('gives results that do not depend on earlier calls', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...CALENDAR_UNITS), zones, times, times, (unit, zone, a, b) => {
         const calendar = createCalendar(unit, zone)
         calendar.at(a)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { CALENDAR_UNITS } from '../../../src/rules/values/calendar-unit.ts'
 import { UNIT_MS } from '../../../src/rules/values/duration.ts'
@@ -27,12 +27,12 @@ describe('a rate', () => {
     expect(parseRate(`1000/${unit}`)).toEqual({ count: 1_000, unit })
   })
 
-  it('is the same after rendering and parsing', () => {
+  it('is the same after rendering and parsing', async () => {
     const rate = fc.record({
       count: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       periodMs: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(rate, (value) => {
         expect(parseRate(renderRate(value))).toEqual(value)
       }),
@@ -133,7 +133,7 @@ describe('a rate in another notation', () => {
   })
 })
 
-it('another notation has an error with the same rate in a valid form, however it is written', () => {
+it('another notation has an error with the same rate in a valid form, however it is written', async () => {
   const words = { s: 'Seconds', m: 'min', h: 'hours', d: 'days' }
   const written = fc.record({
     count: fc.integer({ min: 1, max: 1_000_000 }),
@@ -141,7 +141,7 @@ it('another notation has an error with the same rate in a valid form, however it
     unit: fc.constantFrom('s', 'm', 'h', 'd'),
     between: fc.constantFrom('/', ' / ', ' per ', ' requests per '),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(written, ({ count, periods, unit, between }) => {
       const text = `${count.toLocaleString('en')}${between}${periods} ${words[unit]}`
       const [, fix = ''] = / write (.*)$/.exec(errorIn(text)) ?? []

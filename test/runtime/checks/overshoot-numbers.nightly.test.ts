@@ -51,7 +51,7 @@ describe.each([
     const { cluster, callerOf } = await start()
     const call = callerOf('fast')
     let admitted = 0
-    for (const endMs = Date.now() + 20_000; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + 20_000; Date.now() < endMs;) {
       const { allowed, remaining, resetMs } = await call()
       if (allowed) admitted += 1
       // The header has whole seconds.

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { canonicalAddress } from '../../../src/rules/matching/ip-address.ts'
 import { addressKey } from '../../../src/sdk/client/index.ts'
@@ -13,7 +13,7 @@ test('the scenarios expect the keys that a rule gives', () => {
   expect(ADDRESS_KEYS.map(([address]) => [address, keyOfRule(address)])).toEqual(ADDRESS_KEYS)
 })
 
-test('an address has the key that a rule gives', () => {
+test('an address has the key that a rule gives', async () => {
   const groups = fc.array(fc.constantFrom('0', '0', '1', 'FFFF'), { minLength: 8, maxLength: 8 })
   const ipv6 = fc.oneof(
     fc.ipV6(),
@@ -25,7 +25,7 @@ test('an address has the key that a rule gives', () => {
     fc.tuple(ipv6, forms).map(([plain, form]) => form.replace('@', plain)),
     fc.tuple(fc.ipV4(), fc.constantFrom('', ':80')).map((parts) => parts.join('')),
   )
-  fc.assert(fc.property(address, (text) => addressKey(text) === keyOfRule(text)))
+  await fc.assert(fc.property(address, (text) => addressKey(text) === keyOfRule(text)))
 })
 
 test.each(['', 'é'.repeat(129), `${'k'.repeat(254)}\ud800`])(

@@ -1,16 +1,18 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createClient } from '../../../src/sdk/fetch/index.ts'
 import { sha256 } from '../../../src/sdk/fetch/sha256.ts'
 import { anyCodePoint } from '../../support/any-code-point.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
-test('the hash is that of Node, for every length and character', () => {
+test('the hash is that of Node, for every length and character', async () => {
   const isSame = (text: string) => sha256(text) === createHash('sha256').update(text).digest('hex')
   const texts = Array.from({ length: 130 }, (_, length) => 'k'.repeat(length))
   expect([...texts, 'a\ud800'].filter((text) => !isSame(text))).toEqual([])
-  fc.assert(fc.property(fc.string({ unit: anyCodePoint, maxLength: 200, size: 'max' }), isSame))
+  await fc.assert(
+    fc.property(fc.string({ unit: anyCodePoint, maxLength: 200, size: 'max' }), isSame),
+  )
 })
 
 test('a Unix socket in the URL names the option for it', () => {

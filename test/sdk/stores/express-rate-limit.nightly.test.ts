@@ -33,6 +33,6 @@ test.each(VERSIONS)('express-rate-limit %s counts, skips and resets', async (ver
     statuses.push((await fetch(`${url}/${path}`)).status)
   expect(statuses).toEqual([401, 401, 200, 200, 429])
 
-  limiter.resetKey('127.0.0.1')
+  void limiter.resetKey('127.0.0.1')
   expect((await fetch(`${url}/200`)).headers.get('x-ratelimit-remaining')).toBe('1')
 })

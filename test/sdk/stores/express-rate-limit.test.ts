@@ -68,7 +68,7 @@ test('getKey reads the hits, and resetKey removes them before the next request',
   expect(await limiter?.getKey('127.0.0.1')).toBeUndefined()
   expect(await statuses(200, 200, 200)).toEqual([200, 200, 429])
   expect(await limiter?.getKey('127.0.0.1')).toMatchObject({ totalHits: 3 })
-  limiter?.resetKey('127.0.0.1')
+  void limiter?.resetKey('127.0.0.1')
   expect(await limiter?.getKey('127.0.0.1')).toBeUndefined()
 })
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createNode, type WeirNode } from '../../../src/index.ts'
 import { PROBLEMS } from '../../../src/protocols/server/problem.ts'
 import { anyCodePoint } from '../../support/any-code-point.ts'

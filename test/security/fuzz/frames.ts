@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr, Unpackr } from 'msgpackr'
 import { seededRandom } from '../../../cluster/random.ts'
 import { decodeMessage, encodeMessage } from '../../../cluster/wire/message-codec.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** One change of a structure: at the value with this number, in the order of a walk. */
 export interface Mutation {

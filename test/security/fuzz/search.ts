@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { outcomeOf } from '../../support/property-outcome.ts'
 import { BODIES } from './bodies.ts'
 import { FRAMES } from './frames.ts'
 import type { Target } from './target.ts'
@@ -26,15 +27,15 @@ export async function search(
   seed: number,
   runs: number,
 ): Promise<Kept | undefined> {
-  const property = fc.asyncProperty(target.inputs, async (input) => {
+  const property = fc.property(target.inputs, async (input) => {
     const complaints = await target.judge(input)
     if (complaints.length > 0) throw new Error(complaints.join('; '))
   })
-  const { failed, counterexample, errorInstance } = await fc.check(property, {
+  const { failed, counterexample, errorInstance } = await outcomeOf<[unknown]>(property, {
     seed,
     numRuns: runs,
     // Of what fails, there is always something smaller to try.
-    interruptAfterTimeLimit: SEARCH_MS_MAX,
+    plugins: [fc.interruptAfterTimeLimit(SEARCH_MS_MAX)],
   })
   if (!failed) return undefined
   const found = errorInstance instanceof Error ? errorInstance.message : String(errorInstance)

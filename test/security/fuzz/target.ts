@@ -1,4 +1,4 @@
-import type fc from 'fast-check'
+import type * as fc from 'fast-check'
 
 /** Something that takes what others send. */
 export interface Target<Input> {

@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { formatNumber } from '../../../sim/charts/format-number.ts'
 import { placeLabels } from '../../../sim/charts/labelled-scatter.ts'
 import { separateLabels } from '../../../sim/charts/line-chart.ts'
 import { textWidth } from '../../../sim/charts/theme.ts'
 
-test('labels at the ends of lines move apart, keep their order, and stay above the bottom', () => {
+test('labels at the ends of lines move apart, keep their order, and stay above the bottom', async () => {
   expect(separateLabels([10, 200, 100], 16, 320)).toEqual([10, 200, 100])
   expect(separateLabels([318, 100, 319, 101], 16, 320)).toEqual([304, 100, 320, 116])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(320), { maxLength: 12 }), (heights) => {
       const placed = separateLabels(heights, 16, 320).sort((a, b) => a - b)
       placed.slice(1).forEach((height, index) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { EventQueue } from '../../../sim/engine/event-queue.ts'
 
@@ -7,8 +7,8 @@ const plans = fc.array(
   fc.tuple(fc.integer({ min: 0, max: 5 }), fc.array(fc.integer({ min: 0, max: 5 }))),
 )
 
-test('events run in order of time, and at the same time in order of scheduling', () => {
-  fc.assert(
+test('events run in order of time, and at the same time in order of scheduling', async () => {
+  await fc.assert(
     fc.property(plans, (list) => {
       const schedule = new EventQueue()
       const happened: { atMs: number; order: number }[] = []

@@ -1,5 +1,6 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, it } from 'vitest'
+import { outcomeOf } from '../property-outcome.ts'
 import { propertyRuns } from '../property-runs.ts'
 import type { Lattice } from './lattice.ts'
 
@@ -33,26 +34,30 @@ export function latticeLaws<State>(
   states: fc.Arbitrary<State>,
 ): void {
   describe(`${name}: merge`, () => {
-    it.each(NAMES)('obeys the law: %s', (law) => {
-      fc.assert(lawProperty(law, lattice, states), { numRuns: propertyRuns(500) })
+    it.each(NAMES)('obeys the law: %s', async (law) => {
+      await fc.assert(lawProperty(law, lattice, states), { numRuns: propertyRuns(500) })
     })
   })
 }
 
 /** The laws that some states break. The same every time, for tests of this suite itself. */
-export function brokenLaws<State>(
+export async function brokenLaws<State>(
   lattice: Lattice<State>,
   states: fc.Arbitrary<State>,
   numRuns: number,
-): LatticeLaw[] {
+): Promise<LatticeLaw[]> {
   const options = { numRuns, seed: 1, endOnFailure: true }
-  return NAMES.filter((law) => fc.check(lawProperty(law, lattice, states), options).failed)
+  const broken: LatticeLaw[] = []
+  for (const law of NAMES) {
+    if ((await outcomeOf(lawProperty(law, lattice, states), options)).failed) broken.push(law)
+  }
+  return broken
 }
 
 function lawProperty<State>(
   law: LatticeLaw,
   lattice: Lattice<State>,
   states: fc.Arbitrary<State>,
-): fc.IProperty<[State, State, State]> {
+): fc.Property<[State, State, State]> {
   return fc.property(states, states, states, (a, b, c) => LAWS[law](lattice, a, b, c))
 }

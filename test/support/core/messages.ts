@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { EntryWrite } from '../../../cluster/entries/entry.ts'
 import { ENTRY_ID_LENGTH } from '../../../cluster/entries/entry-id.ts'
 import {

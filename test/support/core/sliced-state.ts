@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SlicedCounters, type Slicing } from '../../../crdt/sliced-counter.ts'
 import type { Lattice } from './lattice.ts'
 

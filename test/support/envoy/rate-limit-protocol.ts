@@ -58,10 +58,7 @@ const { root } = protobuf.parse(
 )
 
 type MessageName =
-  | 'RateLimitRequest'
-  | 'RateLimitResponse'
-  | 'HealthCheckRequest'
-  | 'HealthCheckResponse'
+  'RateLimitRequest' | 'RateLimitResponse' | 'HealthCheckRequest' | 'HealthCheckResponse'
 
 /** Encodes a message from its JSON form. */
 export function encodeMessage(name: MessageName, message: object): Buffer {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Histogram as PromHistogram, Registry } from 'prom-client'
 import { describe, expect, it } from 'vitest'
 import { Histogram } from '../../../src/telemetry/metrics/histogram.ts'
@@ -13,7 +13,7 @@ const observed = fc.array(fc.record({ path: fc.constantFrom(...PATHS), value: se
 describe('a histogram', () => {
   it('has the same output as a histogram of prom-client', async () => {
     await fc.assert(
-      fc.asyncProperty(observed, async (observations) => {
+      fc.property(observed, async (observations) => {
         const theirs = new Registry()
         const oracle = new PromHistogram({ ...NAME, labelNames: ['path'], registers: [theirs] })
         for (const path of PATHS) oracle.zero({ path })

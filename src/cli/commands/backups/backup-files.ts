@@ -51,7 +51,7 @@ export async function listBackups(folder: string): Promise<string[]> {
 
 /** Reads a file from its beginning. */
 export async function* chunksOf(handle: FileHandle): AsyncGenerator<Buffer, void> {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
     const { bytesRead } = await handle.read(chunk, 0, chunk.length, position)
     if (bytesRead === 0) return

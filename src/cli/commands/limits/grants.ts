@@ -51,7 +51,7 @@ async function change(path: string, body: object, options: ChangeOptions, termin
 export async function showGrants(options: SelectionOptions, terminal: Terminal): Promise<ExitCode> {
   const { rule, key, output } = options
   const grants: GrantView[] = []
-  for (let after: string | undefined = '0'; after !== undefined; ) {
+  for (let after: string | undefined = '0'; after !== undefined;) {
     const query = { rule, key, limit: PAGE_GRANTS }
     const page: GrantPage = await readAdmin<GrantPage>(options, PATH, { ...query, after }, 'grants')
     grants.push(...page.grants)

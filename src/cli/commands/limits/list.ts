@@ -22,7 +22,7 @@ export async function listLimits(options: ListOptions, terminal: Terminal): Prom
   const limits: LimitView[] = []
   let total = 0
   let isLast = false
-  for (let after: string | undefined; !isLast && limits.length < count; ) {
+  for (let after: string | undefined; !isLast && limits.length < count;) {
     const limit = Math.min(PAGE_LIMITS_MAX, count - limits.length)
     const query = { rule, key, tier, after, limit, origin }
     const page = await readAdmin<LimitPage>(options, PATH, query, 'limits')

@@ -29,7 +29,7 @@ export function keysIn(messages: readonly Counts[]): KeyCounts[] {
       const id = JSON.stringify(head)
       const table = tables.get(id) ?? { head }
       tables.set(id, table)
-      for (let at = 0; at < entries.length; ) {
+      for (let at = 0; at < entries.length;) {
         const end = entryEnd(entries, at, head.sliceMs.length)
         const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
         if (table.last?.hi !== hi || table.last.lo !== lo) {

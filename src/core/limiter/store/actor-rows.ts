@@ -90,7 +90,7 @@ export function replaceRows(
   const { table, actors } = store
   const first = rows[0] as number
   actors.retain(actor)
-  for (let row = first, next = 1; next < rows.length; ) {
+  for (let row = first, next = 1; next < rows.length;) {
     if (table.next(row) !== rows[next]) row = table.next(row)
     else {
       removeNextRow(store, row, nowMs)

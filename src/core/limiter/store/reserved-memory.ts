@@ -1,6 +1,3 @@
-/// <reference lib="es2024.arraybuffer" />
-/// <reference lib="es2024.sharedmemory" />
-
 /**
  * Large buffers whose pages take memory only when they are first used.
  *

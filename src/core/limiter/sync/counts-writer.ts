@@ -15,8 +15,7 @@ import { NO_ROW } from '../store/key-table.ts'
 import { areEqualRoles, mayHaveRoles, type Roles } from '../tables/limit-roles.ts'
 
 export type CountsAuthor =
-  | { readonly type: 'self' }
-  | { readonly type: 'all'; readonly except: NodeId }
+  { readonly type: 'self' } | { readonly type: 'all'; readonly except: NodeId }
 
 interface OpenBlock extends CountsBlock {
   readonly entries: number[]

@@ -108,7 +108,7 @@ export class CountsMerger {
     const table = this.#findTable(block)
     const store = table?.hasSlices(block.sliceMs) ? table : undefined
     const limits = block.sliceMs.length
-    for (let at = 0; at < block.entries.length; ) {
+    for (let at = 0; at < block.entries.length;) {
       const end = entryEnd(block.entries, at, limits)
       if (store === undefined) this.#result.foreign += 1
       else {

@@ -64,7 +64,7 @@ export async function* readLines(
     const parser = new LineParser(path.endsWith('.hours'))
     const decoder = new StringDecoder()
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
-    for (let rest: string | undefined = ''; rest !== undefined; ) {
+    for (let rest: string | undefined = ''; rest !== undefined;) {
       const { bytesRead } = await handle.read(chunk, 0, CHUNK_BYTES, null)
       const texts: string[] = (rest + decoder.write(chunk.subarray(0, bytesRead))).split('\n')
       rest = bytesRead === 0 ? undefined : texts.pop()

@@ -91,7 +91,7 @@ export class LineReader {
   /** Like `read`, but the lines can share their memory with `chunk`. */
   readBytes(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = []
-    for (let start = 0; start < chunk.length; ) {
+    for (let start = 0; start < chunk.length;) {
       const end = chunk.indexOf(LINE_FEED, start)
       this.#bytes += (end < 0 ? chunk.length : end) - start
       if (this.#bytes > this.#bytesMax) {

@@ -193,7 +193,7 @@ function greet(client: ClientState, words: readonly string[], context: CommandCo
     return error('NOPROTO unsupported protocol version')
   }
   let name: string | undefined
-  for (let at = 0; at < settings.length; ) {
+  for (let at = 0; at < settings.length;) {
     const [setting = '', value, token] = settings.slice(at)
     const isAuth = setting.toUpperCase() === 'AUTH' && token !== undefined
     if (!isAuth && (setting.toUpperCase() !== 'SETNAME' || value === undefined)) return SYNTAX_ERROR

@@ -237,7 +237,7 @@ function parseHead(text: string): ResponseHead {
 
 function parseFields(text: string): ResponseHeaders {
   const headers: Record<string, string | string[]> = {}
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const lineEnd = text.indexOf(LINE_END, at)
     const end = lineEnd < 0 ? text.length : lineEnd
     const colon = text.indexOf(':', at)

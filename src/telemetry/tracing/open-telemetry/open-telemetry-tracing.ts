@@ -11,22 +11,23 @@ import {
   type Tracer,
   trace,
 } from '@opentelemetry/api'
-import { W3CTraceContextPropagator } from '@opentelemetry/core'
+import { getNumberFromEnv, W3CTraceContextPropagator } from '@opentelemetry/core'
 import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources'
 import {
   AlwaysOffSampler,
-  BasicTracerProvider,
   BatchSpanProcessor,
   type IdGenerator,
   ParentBasedSampler,
   RandomIdGenerator,
-} from '@opentelemetry/sdk-trace-base'
+  TracerProvider,
+} from '@opentelemetry/sdk-trace'
 import type { ClusterEvent } from '../../../../cluster/event.ts'
 import type { TraceContext, Verdict } from '../../../../cluster/message.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { currentRelease } from '../../../base/release.ts'
 import type { Collector } from '../collector.ts'
 import type { CheckResult, TracedRequest, Tracing, TracingOptions } from '../tracing.ts'
+import { readSampler } from './sampler.ts'
 import { createSpanSender } from './span-sender.ts'
 
 /**
@@ -54,10 +55,10 @@ export class OpenTelemetryTracing implements Tracing {
   readonly #clock = new SpanClock()
   readonly #ids = new SpanIds()
   readonly #propagator = new W3CTraceContextPropagator()
-  readonly #provider: BasicTracerProvider
+  readonly #provider: TracerProvider
   readonly #tracer: Tracer
   /** Whether the operator has chosen a sampler. The default one only continues traces. */
-  readonly #startsTraces = (process.env.OTEL_TRACES_SAMPLER?.trim() ?? '') !== ''
+  readonly #startsTraces: boolean
   /** The request that is being answered. */
   #request: RequestSpan | undefined
   checkSpan: TraceContext | undefined
@@ -73,11 +74,18 @@ export class OpenTelemetryTracing implements Tracing {
       'service.version': release,
       'service.instance.id': name,
     })
-    this.#provider = new BasicTracerProvider({
+    const sampler = readSampler()
+    this.#startsTraces = sampler !== undefined
+    const batches = new BatchSpanProcessor({
+      exporter: createSpanSender(collector, log),
+      maxQueueSize: getNumberFromEnv('OTEL_BSP_MAX_QUEUE_SIZE') ?? 2_048,
+      scheduledDelayMillis: getNumberFromEnv('OTEL_BSP_SCHEDULE_DELAY') ?? 5_000,
+    })
+    this.#provider = new TracerProvider({
       resource: resource.merge(detectResources({ detectors: [envDetector] })),
       idGenerator: this.#ids,
-      spanProcessors: [new BatchSpanProcessor(createSpanSender(collector, log))],
-      ...(!this.#startsTraces && { sampler: CONTINUING }),
+      spanProcessors: [batches],
+      sampler: sampler ?? CONTINUING,
     })
     this.#tracer = this.#provider.getTracer('weir', release)
   }

@@ -122,7 +122,7 @@ describe('the list of all limits', () => {
       ...['api/*: file', 'api/old: file', 'api/acme: run_time'],
     ])
     const rows: Row[] = []
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const url = `${admin}/api/v1/rate-limits?origin=all&limit=2&after=${after}`
       const page = (await (await fetch(url)).json()) as { limits: Row[]; next?: string }
       expect(page.limits.length).toBeGreaterThan(0)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   encodeFrame,
@@ -9,15 +9,15 @@ import {
 const BYTES_MAX = 300
 
 describe('frames on a byte stream', () => {
-  test('are decoded unchanged, however the bytes are split', () => {
+  test('are decoded unchanged, however the bytes are split', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: BYTES_MAX, size: 'max' }))
-    const cuts = fc.infiniteStream(fc.nat({ max: 400 }))
-    fc.assert(
+    const cuts = fc.iterator(fc.nat({ max: 400 }))
+    await fc.assert(
       fc.property(frames, cuts, (sent, sizes) => {
         const bytes = Buffer.concat(sent.map((frame) => encodeFrame(frame)))
         const decoder = new FrameDecoder(BYTES_MAX)
         const received: Uint8Array[] = []
-        for (let at = 0; at < bytes.byteLength; ) {
+        for (let at = 0; at < bytes.byteLength;) {
           const size = sizes.next().value ?? 1
           received.push(...decoder.decode(bytes.subarray(at, at + size)))
           at += size

@@ -1,4 +1,3 @@
-import '../../../../cluster/libp2p/promise-with-resolvers.ts'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
 import { connect } from 'node:net'

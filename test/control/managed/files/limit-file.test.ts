@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type FileItem, readLimitFile } from '../../../../src/control/managed/files/limit-file.ts'
 import { COLUMNS, renderRow } from '../../../../src/control/managed/files/limit-row.ts'
@@ -105,7 +105,7 @@ describe('CSV from a spreadsheet', () => {
     const key = fc.string({ unit: anyCodePoint, minLength: 1 })
     const formula = key.map((text) => `=${text}`)
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.oneof(key, formula, fc.constantFrom("'=1+1", '1.5E+12', ' ', '\n'))),
         async (keys) => {
           const entries = keys.map((text): LimitEntry => ({ ...ACME, key: text }))

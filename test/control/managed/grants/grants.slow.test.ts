@@ -53,7 +53,7 @@ async function quotaOf(cluster: DisklessCluster, check = onPlan()) {
 /** Takes tokens at each node in turn, until all refuse. */
 async function useUp(cluster: DisklessCluster, cost = 100): Promise<number> {
   let used = 0
-  for (let before = -1; used > before; ) {
+  for (let before = -1; used > before;) {
     before = used
     for (const { checks } of cluster.nodes) {
       const [answer] = await cluster.until(checks.checkAll([{ ...onPlan(), ...ACME, cost }]))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { sliceAt } from '../../../../crdt/sliced-counter.ts'
@@ -167,7 +167,7 @@ describe.each(BUCKET_AND_WINDOWS)('adjustments on other nodes, %j', (algorithm) 
     expect(check(other, 0)).toMatchObject({ remaining: 4 })
   })
 
-  test('never lower the assumed level of a replica below the actual one', () => {
+  test('never lower the assumed level of a replica below the actual one', async () => {
     const steps = fc.array(
       fc.tuple(
         fc.constantFrom('check', 'refund', 'penalise'),
@@ -176,7 +176,7 @@ describe.each(BUCKET_AND_WINDOWS)('adjustments on other nodes, %j', (algorithm) 
       ),
       { maxLength: 40 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const [first, other] = twoLimiters(rule)
         let atMs = NOW_MS

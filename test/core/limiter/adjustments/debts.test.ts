@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { countsDebts, debtActorsOf, incarnationAt, type NodeId } from '../../../../crdt/node-id.ts'
 import type { Adjustment } from '../../../../src/core/limiter/check.ts'
@@ -145,7 +145,7 @@ test('use under a higher limit is no debt', () => {
   expect(level(laterNode(owner), [hourly(20)])).toBe(20)
 })
 
-test('the next owner derives the level of the former one, after any checks and adjustments', () => {
+test('the next owner derives the level of the former one, after any checks and adjustments', async () => {
   const action = fc.constantFrom('check' as const, 'penalise' as const, 'refund' as const)
   const steps = fc.array(fc.tuple(action, fc.integer({ min: 1, max: 100 })), { maxLength: 4 })
   const property = fc.property(steps, fc.boolean(), (all, isOwn) => {
@@ -157,7 +157,7 @@ test('the next owner derives the level of the former one, after any checks and a
     }
     expect(level(laterNode(owner), limits)).toBe(level(owner, limits))
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test.for(['rule', 'key', 'override'])(

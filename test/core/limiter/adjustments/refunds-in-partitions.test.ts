@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { PartitionLimit } from '../../../../src/core/limiter/admission.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
@@ -100,12 +100,12 @@ describe.each(ALGORITHMS)('jobs, %j', (algorithm) => {
     expect(remaining(limiter)).toBe(BURST)
   })
 
-  test('on all sides of a partition never have more tokens together than the limit', () => {
+  test('on all sides of a partition never have more tokens together than the limit', async () => {
     const steps = fc.array(
       fc.tuple(fc.nat(2), fc.constantFrom('take', 'give back'), fc.integer({ min: 1, max: 4 })),
       { maxLength: 80 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: BURST }), steps, (before, all) => {
         const sides = ['n1', 'n2', 'n3'].map((node) => limiterFor(algorithm, node))
         const [first] = sides as [Limiter]

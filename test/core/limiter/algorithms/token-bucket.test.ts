@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Decision } from '../../../../src/core/limiter/decision.ts'
 import type { LimitPolicy } from '../../../../src/core/limiter/policy.ts'
@@ -181,7 +181,7 @@ describe('a rule with several limits', () => {
 })
 
 describe('any token bucket, with any times, costs and sweeps', () => {
-  it('decides like exact rational arithmetic, even if the clock goes backwards', () => {
+  it('decides like exact rational arithmetic, even if the clock goes backwards', async () => {
     const many = fc.array(policies, { minLength: 1, maxLength: 3 })
     const property = fc.property(many, fc.array(step, { maxLength: 60 }), (limits, steps) => {
       const testBucket = bucket(...limits)
@@ -209,10 +209,10 @@ describe('any token bucket, with any times, costs and sweeps', () => {
         else expect(decision.remaining).toBe(Math.min(...remaining))
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(400) })
+    await fc.assert(property, { numRuns: sampledRuns(400) })
   })
 
-  it('returns an exact retry delay: allowed at that time, and refused 1 ms earlier', () => {
+  it('returns an exact retry delay: allowed at that time, and refused 1 ms earlier', async () => {
     const shares = fc.double({ min: 0, max: 1, noNaN: true })
     const property = fc.property(policies, shares, (policy, share) => {
       const testBucket = bucket(policy)
@@ -224,6 +224,6 @@ describe('any token bucket, with any times, costs and sweeps', () => {
       if (retryAfterMs > 1) expect(testBucket.check(retryAfterMs - 1, cost).type).toBe('refused')
       expect(testBucket.check(retryAfterMs, cost).type).toBe('allowed')
     })
-    fc.assert(property, { numRuns: sampledRuns(300) })
+    await fc.assert(property, { numRuns: sampledRuns(300) })
   })
 })

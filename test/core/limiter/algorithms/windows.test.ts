@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
@@ -157,13 +157,13 @@ describe('a sliding window', () => {
     expect(results).toMatchObject([{ raised: 1, violations: 0 }])
   })
 
-  test('never admits more than its count in any period of its length', () => {
+  test('never admits more than its count in any period of its length', async () => {
     const gap = fc.oneof(fc.nat(400), fc.nat(30), fc.integer({ min: 1_940, max: 2_060 }))
     const arrivals = fc.array(fc.tuple(gap, fc.integer({ min: 1, max: 4 })), {
       minLength: 1,
       maxLength: 120,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(arrivals, (gaps) => {
         const limiter = limiterWith(SLIDING, 7, 2_000)
         const passed: { atMs: number; cost: number }[] = []
@@ -199,13 +199,13 @@ describe('a sliding window', () => {
     expect(check(limiter, 0, START_MS + 7_000)).toMatchObject({ remaining: 7 })
   })
 
-  test('returns correct retry delays', () => {
+  test('returns correct retry delays', async () => {
     const gap = fc.oneof(fc.nat(300), fc.nat(30), fc.integer({ min: 1_940, max: 2_060 }))
     const arrivals = fc.array(fc.tuple(gap, fc.integer({ min: 1, max: 3 })), {
       minLength: 1,
       maxLength: 60,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(arrivals, (gaps) => {
         const limiter = limiterWith(SLIDING, 5, 2_000)
         let atMs = START_MS

@@ -38,7 +38,7 @@ test.each([
   ['hand-over', () => FIRST_ROW, handOver],
 ])('the scan for a %s has the keys that are not copied yet', (_, start, read) => {
   const [from, to] = [copyingLimiter(), limiterOf([DAILY], n3)]
-  for (let cursor: ScanCursor | undefined = start(from); cursor !== undefined; ) {
+  for (let cursor: ScanCursor | undefined = start(from); cursor !== undefined;) {
     const batch = read(from, cursor)
     for (const counts of batch.counts) to.merge(counts, undefined, NOW_MS)
     cursor = batch.next

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
@@ -25,7 +25,7 @@ function replicatedCounts(limiter: Limiter) {
   return limiter.nextRepairBatch(all, limiter.startRepair(all), 1_000, NOW_MS).counts
 }
 
-test('one table decides the key, the counts stay, and each limit contains the use', () => {
+test('one table decides the key, the counts stay, and each limit contains the use', async () => {
   const changes = fc.property(anyLimit, fc.array(anyLimit, { maxLength: 4 }), (first, later) => {
     const limiter = limiterOf([ruleOf(first)])
     take(limiter, undefined, first.burst)
@@ -44,7 +44,7 @@ test('one table decides the key, the counts stay, and each limit contains the us
       expect(state.useOf(key, NOW_MS)).toEqual([used])
     }
   })
-  fc.assert(changes, RUNS)
+  await fc.assert(changes, RUNS)
 })
 
 test('a debt goes beyond the new burst', () => {
@@ -67,7 +67,7 @@ test('a debt drains at the former rate until the first check under slower limits
   expect(slower.decide(key, 0, NOW_MS + HOUR_MS)).toMatchObject(waitOf(11.5))
 })
 
-test('a limit that the key had before keeps its exact level', () => {
+test('a limit that the key had before keeps its exact level', async () => {
   const changes = fc.property(anyLimit, anyLimit, fc.nat(HOUR_MS / 2), (kept, added, pauseMs) => {
     const limiter = limiterOf([ruleOf(kept)])
     const [before, after] = [stateFor(limiter), stateFor(limiter, [added, kept])]
@@ -78,10 +78,10 @@ test('a limit that the key had before keeps its exact level', () => {
     after.claim(key, nowMs)
     expect(after.exactUseOf(key, nowMs)[1]).toBe(level)
   })
-  fc.assert(changes, RUNS)
+  await fc.assert(changes, RUNS)
 })
 
-test('use under a third of the limit counts three times under the new limits', () => {
+test('use under a third of the limit counts three times under the new limits', async () => {
   const changes = fc.property(anyLimit, anyLimit, (first, next) => {
     const limiter = limiterOf([ruleOf(first)])
     const [before, after] = [stateFor(limiter), stateFor(limiter, [next])]
@@ -90,5 +90,5 @@ test('use under a third of the limit counts three times under the new limits', (
     after.claim(key, NOW_MS)
     expect(after.useOf(key, NOW_MS)).toEqual([6])
   })
-  fc.assert(changes, RUNS)
+  await fc.assert(changes, RUNS)
 })

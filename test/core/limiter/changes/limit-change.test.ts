@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { incarnationAt } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
@@ -76,10 +76,10 @@ describe.each(sampled(pairs))('from %s to %s', (from, to) => {
   })
 })
 
-test('a bucket has the level that it would have if its limit had always applied', () => {
+test('a bucket has the level that it would have if its limit had always applied', async () => {
   const [rate, burst] = [fc.integer({ min: 1, max: 500 }), fc.integer({ min: 1, max: 500 })]
   const policy = fc.record({ rate, burst }).map((p) => perSecond(p.rate, p.burst))
-  fc.assert(
+  await fc.assert(
     fc.property(policy, policy, fc.nat(2_000), fc.nat(2_000), (before, after, ms, later) => {
       const limiter = limiterOf([ruleOf(before)])
       useTokens(limiter, before.burst)

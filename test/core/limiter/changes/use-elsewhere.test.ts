@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { INCARNATION_RANDOM_BITS } from '../../../../crdt/node-id.ts'
 import type { Limiter } from '../../../../src/core/limiter/limiter.ts'
@@ -155,7 +155,7 @@ function levelOf({ rate, burst, algorithm }: LimitPolicy, log: readonly Use[], n
   return level
 }
 
-test('no change of limits gives tokens back, or invents use', () => {
+test('no change of limits gives tokens back, or invents use', async () => {
   const plans = [
     undefined,
     [policyOf(10, SECOND_MS, 10)],
@@ -193,7 +193,7 @@ test('no change of limits gives tokens back, or invents use', () => {
       if (isAllowed) log.push({ atMs: nowMs, cost })
     }
   })
-  fc.assert(property, { numRuns: sampledRuns(1_000) })
+  await fc.assert(property, { numRuns: sampledRuns(1_000) })
 })
 
 test('a penalty counts once, also soon after the node has started', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { incarnationAt } from '../../../../crdt/node-id.ts'
 import { ALL_BUCKETS } from '../../../../crdt/slice-digest.ts'
@@ -94,10 +94,10 @@ test('a process that runs in the range of a summary does not make it grow', () =
   expect(used(running)).toBe(12)
 })
 
-test('replicas keep the sum and get equal digests, whichever ranges each one compacts', () => {
+test('replicas keep the sum and get equal digests, whichever ranges each one compacts', async () => {
   const index = fc.integer({ min: 0, max: 2 })
   const ms = fc.integer({ min: 1, max: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(index, index, ms, ms), { maxLength: 8 }), (steps) => {
       const replicas = [100, 101, 102].map((own) => replicaOf([1, 2, 3, 4, 5, 6, 7, 8], own))
       for (const [from, to, fromMs, forMs] of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   ACTING,
@@ -111,7 +111,7 @@ function nameOf({ hi, lo }: Key): string {
 }
 
 describe('the key table', () => {
-  it('matches a map of lists, whatever collides', () => {
+  it('matches a map of lists, whatever collides', async () => {
     const property = fc.property(fc.array(operations, { maxLength: 80 }), (steps) => {
       const model = new KeyTableModel()
       const universe = new Map(steps.map(({ key }) => [nameOf(key), key]))
@@ -120,7 +120,7 @@ describe('the key table', () => {
         model.expectMatch([...universe.values()])
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(200) })
+    await fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
   it('finds every key while it is full, and no others', () => {

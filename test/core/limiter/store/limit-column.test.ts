@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { COUNT_MAX } from '../../../../crdt/sliced-counter.ts'
@@ -51,8 +51,8 @@ const policies = fc
     return algorithm === undefined ? { rate, burst } : { rate, burst, algorithm }
   })
 
-test('a row contains the limits of its key exactly', () => {
-  fc.assert(
+test('a row contains the limits of its key exactly', async () => {
+  await fc.assert(
     fc.property(fc.array(policies, { minLength: 1, maxLength: 3 }), (set) => {
       const { table, keys } = createTable(set)
       const limits = limitsOf(set)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Counts } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
@@ -178,7 +178,7 @@ describe('relayed counts', () => {
 describe('counts messages', () => {
   const rules = Array.from({ length: 5 }, (_, index) => ({ ...RULE, name: `rule-${index}` }))
 
-  it('contain at most the maximum of numbers, actors and rules, and lose nothing', () => {
+  it('contain at most the maximum of numbers, actors and rules, and lose nothing', async () => {
     const anyBounds = fc.record({
       numbersMax: fc.integer({ min: 24, max: 200 }),
       actorsMax: fc.integer({ min: 1, max: 5 }),
@@ -219,7 +219,7 @@ describe('counts messages', () => {
         expect(liveCounts(to, keys, NOW_MS, name)).toEqual(liveCounts(from, keys, NOW_MS, name))
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(150) })
+    await fc.assert(property, { numRuns: sampledRuns(150) })
   })
 
   it('list each rule once, in whatever order the keys come', () => {

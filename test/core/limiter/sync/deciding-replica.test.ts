@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, test } from 'vitest'
 import type { Counts } from '../../../../crdt/counts.ts'
 import {
@@ -75,7 +75,7 @@ describe('a replica that decides', () => {
 })
 
 describe('a replica that takes over', () => {
-  it('admits at most the unsent tokens again after a crash', () => {
+  it('admits at most the unsent tokens again after a crash', async () => {
     const property = fc.property(fc.nat(100), fc.nat(100), (sentChecks, unsentChecks) => {
       const [owner, successor] = twoLimiters(rule)
       const taken = (times: number) => {
@@ -94,7 +94,7 @@ describe('a replica that takes over', () => {
         Math.min(100, unsentTokens),
       )
     })
-    fc.assert(property, { numRuns: 100 })
+    await fc.assert(property, { numRuns: 100 })
   })
 })
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { inspectKey } from '../../../../src/core/limiter/inspect-key.ts'
 import type { Limit } from '../../../../src/core/limiter/limit.ts'
@@ -65,17 +65,17 @@ function trueLevel(limit: Limit, admissions: readonly Admission[], nowMs: number
 }
 
 describe('replicas that exchange their counts', () => {
-  it('become equal when all messages have arrived, in whatever order and how often', () => {
+  it('become equal when all messages have arrived, in whatever order and how often', async () => {
     const property = fc.property(rules, steps, (rule, history) => {
       const group = new GossipingLimiters(rule).play(history, false)
       group.deliverAll()
       expect(group.live(1)).toEqual(group.live(0))
       expect(group.live(2)).toEqual(group.live(0))
     })
-    fc.assert(property, { numRuns: sampledRuns(150) })
+    await fc.assert(property, { numRuns: sampledRuns(150) })
   })
 
-  it('become equal by repairs, whatever was lost, and then have nothing left to repair', () => {
+  it('become equal by repairs, whatever was lost, and then have nothing left to repair', async () => {
     const property = fc.property(rules, steps, (rule, history) => {
       const group = new GossipingLimiters(rule).play(history)
       group.repair(0, 1)
@@ -86,12 +86,12 @@ describe('replicas that exchange their counts', () => {
       expect(group.repair(0, 2)).toBe(0)
       expect(group.repair(2, 1)).toBe(0)
     })
-    fc.assert(property, { numRuns: sampledRuns(150) })
+    await fc.assert(property, { numRuns: sampledRuns(150) })
   })
 })
 
 describe('digests', () => {
-  it('are equal if and only if the counts are', () => {
+  it('are equal if and only if the counts are', async () => {
     const property = fc.property(rules, steps, (rule, history) => {
       const group = new GossipingLimiters(rule, 2).play(history)
       const [a, b] = group.limiters as [Limiter, Limiter]
@@ -105,7 +105,7 @@ describe('digests', () => {
       const equal = JSON.stringify(coveredCounts(0)) === JSON.stringify(coveredCounts(1))
       expect(b.differingBuckets(digest).length === 0).toBe(equal)
     })
-    fc.assert(property, { numRuns: sampledRuns(200) })
+    await fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
   it('show a difference in any slice that does not expire soon', () => {
@@ -128,7 +128,7 @@ describe('digests', () => {
 })
 
 describe('the counts of a replica', () => {
-  it('never give a lower level than the actual events', () => {
+  it('never give a lower level than the actual events', async () => {
     const property = fc.property(rules, steps, (rule, history) => {
       const group = new GossipingLimiters(rule).play(history)
       for (const limiter of group.limiters) {
@@ -145,10 +145,10 @@ describe('the counts of a replica', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(200) })
+    await fc.assert(property, { numRuns: sampledRuns(200) })
   })
 
-  it('contain exactly the admissions of each actor', () => {
+  it('contain exactly the admissions of each actor', async () => {
     const withoutTime = steps.map((all) => all.filter(({ type }) => type !== 'pass'))
     const property = fc.property(rules, withoutTime, (rule, history) => {
       const group = new GossipingLimiters(rule).play(history)
@@ -163,7 +163,7 @@ describe('the counts of a replica', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: sampledRuns(100) })
+    await fc.assert(property, { numRuns: sampledRuns(100) })
   })
 })
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { WHOLE_SHARE } from '../../../../cluster/regions/allotment-messages.ts'
 import { type Claim, targetShare } from '../../../../src/core/node/allotments/division.ts'
@@ -30,10 +30,10 @@ describe('the division of a limit', () => {
     expect(targets([65, 100], [35, 100])[0]).toBe(50)
   })
 
-  test('never gives holders without a share more than the pool', () => {
+  test('never gives holders without a share more than the pool', async () => {
     const share = fc.nat(WHOLE_SHARE)
     const claim = fc.record({ share: fc.constant(0), demand: fc.nat(), shareMin: share })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(claim, { minLength: 1 }), share, (claims, pool) => {
         const sum = claims.reduce((total, one) => total + targetShare(one, claims, pool), 0)
         expect(sum).toBeLessThanOrEqual(pool)

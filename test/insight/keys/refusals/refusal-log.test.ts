@@ -95,7 +95,7 @@ test('the history is read in parts, and positions are higher after a restart', (
   const history = new RefusalHistory(5_000)
   for (let index = 0; index < 2_000; index++) history.add({ ...refusal, limit: index })
   const seen: number[] = []
-  for (let from = 0, isLast = false; !isLast; ) {
+  for (let from = 0, isLast = false; !isLast;) {
     const { next, refusals } = history.after(from, ({ limit }) => limit % 2 === 0)
     expect(Buffer.byteLength(JSON.stringify({ next, refusals }))).toBeLessThan(60 * 1024)
     seen.push(...refusals.map(({ limit }) => limit))

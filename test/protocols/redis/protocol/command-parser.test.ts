@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CommandParser } from '../../../../src/protocols/redis/protocol/command-parser.ts'
 import { encodeCommand } from '../../../../src/protocols/redis/protocol/inline-command.ts'
@@ -32,10 +32,10 @@ function parserOf(...words: readonly string[]): CommandParser {
   return parser
 }
 
-test('reads the same commands however their bytes are split', () => {
+test('reads the same commands however their bytes are split', async () => {
   const word = fc.string({ unit: anyCodePoint }).map((text) => Buffer.from(text).toString('latin1'))
   const commands = fc.array(fc.array(word, { minLength: 1, maxLength: 8 }), { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(commands, fc.array(fc.nat()), (sent, cuts) => {
       const bytes = Buffer.concat(sent.map(encodeCommand)).toString('latin1')
       const places = [0, ...cuts.map((cut) => cut % (bytes.length + 1)), bytes.length]

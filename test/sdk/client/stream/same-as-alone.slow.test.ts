@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { closeServer, sendDrainingError } from '../../../../src/protocols/http/draining.ts'
 import { HEADER_FAMILIES, type HeaderFamily } from '../../../../src/rules/definition.ts'
@@ -173,7 +173,7 @@ test.each(mainCases(2, Object.entries(FAULTS)))(
   async (name, fault) => {
     if (fault.deadlineMs !== undefined) usePatientTimers()
     let seen = ''
-    const property = fc.asyncProperty(anyCase, async ({ family, nodeCount, ...given }) => {
+    const property = fc.property(anyCase, async ({ family, nodeCount, ...given }) => {
       const calls = given.calls.map((call, index) => ({ ...call, key: `${call.key} ${index}` }))
       const options = { onFailure: given.onFailure, deadlineMs: fault.deadlineMs ?? PATIENCE_MS }
       const startNodes = () =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SlidingSum } from '../../../../sim/checkers/model/sliding-sum.ts'
 
@@ -31,8 +31,8 @@ const step = fc.record({
   copies: fc.boolean(),
 })
 
-test('a sliding sum is the sum of what passed in the period, less the oldest that was given back', () => {
-  fc.assert(
+test('a sliding sum is the sum of what passed in the period, less the oldest that was given back', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       let sum = new SlidingSum(PERIOD_MS)
       const passed: Passed[] = []

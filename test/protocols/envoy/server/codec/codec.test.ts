@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type {
   RateLimitRequest,
@@ -27,7 +27,7 @@ describe('a request', () => {
     })
   })
 
-  test('has all fields that another implementation writes', () => {
+  test('has all fields that another implementation writes', async () => {
     const entry = fc.record({ key: fc.string({ unit: 'grapheme' }), value: fc.string() })
     const limit = fc.record({
       requestsPerUnit: fc.nat(2 ** 32 - 1),
@@ -45,7 +45,7 @@ describe('a request', () => {
       descriptors: fc.array(descriptor, { maxLength: 4 }),
       hitsAddend: fc.nat(2 ** 32 - 1),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(request, (expected) => {
         const descriptors = expected.descriptors.map(({ hitsAddend, limit, ...others }) => ({
           ...others,
@@ -87,8 +87,8 @@ describe('a request', () => {
     expect(decodeRequest(bytes(message))).toMatchObject({ error: 'RESOURCE_EXHAUSTED' })
   })
 
-  test('of random bytes never throws', () => {
-    fc.assert(
+  test('of random bytes never throws', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (message) => {
         decodeRequest(message)
       }),

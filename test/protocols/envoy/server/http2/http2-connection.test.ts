@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   encodeFrame,
@@ -242,7 +242,7 @@ describe('a client', () => {
     expect(connection.ping()).toBe(true)
   })
 
-  test('can send anything without harm', () => {
+  test('can send anything without harm', async () => {
     const frame = fc
       .tuple(fc.nat(10), fc.nat(255), fc.nat(7), fc.uint8Array({ maxLength: 40 }))
       .map(([type, flags, id, content]) => {
@@ -251,7 +251,7 @@ describe('a client', () => {
         return bytes
       })
     const request = fc.nat(3).map((id) => encodeFrame('HEADERS', END_HEADERS, 2 * id + 1, REQUEST))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(frame, request), { maxLength: 30 }), (frames) => {
         const exchange = new Exchange()
         exchange.receive(...frames)

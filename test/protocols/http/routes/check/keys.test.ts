@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createNode } from '../../../../../src/index.ts'
 import {
@@ -78,7 +78,7 @@ describe('many keys of one rule', () => {
     )
     const [withKeys, withBatch] = [buildServers({ rules: RULES }), buildServers({ rules: RULES })]
     await fc.assert(
-      fc.asyncProperty(asked, fc.nat(40_000), async (keys, laterMs) => {
+      fc.property(asked, fc.nat(40_000), async (keys, laterMs) => {
         withKeys.node.nowMs += laterMs
         withBatch.node.nowMs += laterMs
         expect(await columnsOfKeys(withKeys.data, keys)).toEqual(

@@ -144,7 +144,7 @@ describe('all limits over HTTP', () => {
     for (const key of ['a', 'b', 'c', 'd', 'e']) await send('POST', '', { ...ACME, key })
     await send('POST', '', { rule: 'login', limits: 'unlimited' })
     const keys: string[] = []
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const { body } = await send('GET', `?limit=2${after && `&after=${after}`}`)
       keys.push(...body.limits.map((limit: { key?: string }) => limit.key ?? '-'))
       after = body.next

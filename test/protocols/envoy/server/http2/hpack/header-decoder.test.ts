@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { Duplex } from 'node:stream'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   type Frame,
@@ -52,7 +52,7 @@ const headers = fc.dictionary(name, value, { maxKeys: 12, noNullPrototype: true 
 
 test('headers of another implementation are read, with its tables and codes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(headers, { minLength: 1, maxLength: 20 }), async (requests) => {
+    fc.property(fc.array(headers, { minLength: 1, maxLength: 20 }), async (requests) => {
       const decoder = new HeaderDecoder()
       const blocks = await encodeWithNode(requests)
       const decoded = blocks.map((block) => decode(decoder, block))
@@ -68,8 +68,8 @@ test('headers of another implementation are read, with its tables and codes', as
   )
 })
 
-test('encoded headers are read back', () => {
-  fc.assert(
+test('encoded headers are read back', async () => {
+  await fc.assert(
     fc.property(headers, fc.nat(100_000), (fields, length) => {
       const sent = { ...fields, long: 'x'.repeat(length) }
       expect(decode(new HeaderDecoder(), encodeHeaders(sent))).toEqual(sent)
@@ -77,9 +77,9 @@ test('encoded headers are read back', () => {
   )
 })
 
-test('random bytes are headers or an error of the protocol', () => {
+test('random bytes are headers or an error of the protocol', async () => {
   const decoder = new HeaderDecoder()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       try {
         decode(decoder, Buffer.from(bytes))
