@@ -86,6 +86,37 @@ describe('a late report', () => {
     expect(cluster.node(n2).overshoot.sync.isReported).toBe(true)
   })
 
+  test.each(['refund', 'reset'] as const)(
+    'drains in the time since a %s has emptied the bucket of earlier reports',
+    (action) => {
+      const { cluster, key, check, used } = start(policyOf(4, 1_000, 20))
+      for (const id of [n2, n3]) {
+        check(id, 2)
+        check(id, 0)
+      }
+      cluster.adjust(n1, action, { key, cost: 4 })
+      cluster.advance(50)
+      cluster.network.clog(n2, n1, 600)
+      expect(check(n2, 2).decidedBy).toBe('at_once')
+      cluster.advance(600)
+      check(n2, 0)
+      expect(used()).toBe(0)
+    },
+  )
+
+  test('drains in the time before a refund that has found the bucket empty', () => {
+    const { cluster, key, check, used } = start(policyOf(4, 1_000, 20))
+    check(n1, 2)
+    cluster.advance(500)
+    cluster.network.clog(n2, n1, 600)
+    expect(check(n2, 2).decidedBy).toBe('at_once')
+    cluster.advance(590)
+    cluster.adjust(n1, 'refund', { key, cost: 1 })
+    cluster.advance(10)
+    check(n2, 0)
+    expect(used()).toBe(0)
+  })
+
   test('reaches the replicas, although its slice has long ended', () => {
     const { cluster, key, check } = start(limitBy(SLIDING, 20, 8_000))
     cluster.network.clog(n2, n1, 2_500)

@@ -74,15 +74,19 @@ export class IdleTime {
     }
     // The bucket of a new key has the present time. Its counts show that it was empty before.
     if (level === 0 && countedTokens(limit, store, row, index, nowMs) === 0)
-      this.recordUnused(nowMs)
+      this.recordUnused(nowMs, levelMs)
     else this.#addPause((nowMs - levelMs) * limit.drainPerMs - level, nowMs)
   }
 
-  /** Like `record`, for a key without counts. */
-  recordUnused(nowMs: number): void {
+  /**
+   * Like `record`, for a key without counts. Its bucket has been empty since `emptyMs` at the latest: a refund or
+   * a reset empties it before its late admissions have drained.
+   */
+  recordUnused(nowMs: number, emptyMs = nowMs): void {
     const limit = this.#limit
     const horizonMs = oldestLive(limit, sliceAt(limit, nowMs)) * limit.sliceMs
-    this.#addPause((nowMs - Math.max(horizonMs, this.#busyUntilMs)) * limit.drainPerMs, nowMs)
+    const sinceMs = Math.max(horizonMs, Math.min(this.#busyUntilMs, emptyMs))
+    this.#addPause((nowMs - sinceMs) * limit.drainPerMs, nowMs)
   }
 
   #addPause(unitsMax: number, endMs: number): void {
@@ -133,8 +137,9 @@ export class IdleTime {
       if (endMs > startMs) older.push({ endMs, units: (endMs - startMs) * this.#limit.drainPerMs })
     }
     this.#pauses.unshift(...older)
+    // With pauses of its own, this node has taken no later ones, so it still has to record that time.
+    this.#recordedMs = Math.max(this.#recordedMs, Math.min(this.#firstMs, atMs))
     this.#firstMs = 0
-    this.#recordedMs = Math.max(this.#recordedMs, atMs)
   }
 
   /** Drains units that were admitted at `atMs` in the pauses since then. Returns the rest. */

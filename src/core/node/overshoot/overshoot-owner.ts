@@ -88,6 +88,9 @@ export class OvershootOwner {
     nowMs: number,
   ): void {
     if (action !== 'check') this.#lister.nearKeys.word(key)?.onAdjustment(action === 'undo')
+    // Returned tokens set the time of the bucket, which shows how long it has been empty.
+    if ((action === 'refund' || action === 'undo') && state.isDeciding(key))
+      this.#prepare(state, state.claim(key, nowMs), key, 0, nowMs)
     if (action === 'reset') {
       this.#returns.add(
         key,
