@@ -1,3 +1,4 @@
+import { FORWARD_TIMEOUT_MS_MIN } from '../../../cluster/routing/resource-limits.ts'
 import type { LimitPolicy, OnPartition } from '../../../src/core/limiter/policy.ts'
 import { type Admission, keyHashHex } from '../../engine/admission-ledger.ts'
 import { clockSpreadMs, type Experiment, hasQuotas } from '../../engine/experiment.ts'
@@ -10,7 +11,8 @@ import type { Oracle } from '../oracle.ts'
  * whatever faults there are. That limiter counts each admission of each node, so a check whose reply was lost
  * counts twice. Its times may be off by the latency and the difference of the clocks.
  *
- * A key is judged until it has reached its limit, or has got other limits, a drain or a reset.
+ * A key is judged until it has reached its limit, or has got other limits, a drain or a reset. It has also reached
+ * its limit if a node rightly refuses a forward in time: that node cannot know whether its reply arrives.
  */
 export const honestCustomers = honestCustomersUnder('fair')
 
@@ -24,17 +26,32 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
         return onPartition === policy && !hasQuotas(experiment, name)
       })
       if (rules.length === 0) return {}
+      const errorMs = errorMsOf(experiment)
       const uses = new Map<string, Use[]>()
       /** How long a forward has waited, by its node and the time at which it was sent. */
       const timeouts = new Map<string, number>()
       /** Forwards without a reply, by receiver and sender, and then by id. The ledger sees only replies. */
-      const unanswered = new Map<string, Map<number, Use & { readonly key: string }>>()
+      const unanswered = new Map<string, Map<number, Forward>>()
       const ended = new Set<string>()
       const firstLimits = new Map<string, readonly LimitPolicy[]>()
       const onEntry = ({ key, atMs, cost, action = 'check', lease }: Admission) => {
         if (action === 'refund' || lease?.type === 'spent' || ended.has(key)) return
         if (action !== 'check' && action !== 'penalise') ended.add(key)
         else getOrCreate(uses, key, () => []).push({ atMs: atMs + (lease?.forMs ?? 0), cost })
+      }
+      const tokensLeft = (key: string, limits: readonly LimitPolicy[], fromMs: number) => {
+        const span = { fromMs, errorMs }
+        const used = (uses.get(key) ?? []).toSorted((a, b) => a.atMs - b.atMs)
+        return Math.min(...limits.map((limit) => limit.burst - mostUsed(limit, used, span)))
+      }
+      const onRefusedForward = ({ key, cost, sentMs, atMs }: Forward) => {
+        const limits = firstLimits.get(key)
+        const isLate = world.nowMs - sentMs > FORWARD_TIMEOUT_MS_MIN + errorMs
+        if (limits === undefined || isLate || ended.has(key)) return
+        // The ledger may get further admissions of the same turn.
+        world.scheduleAt(world.nowMs, () => {
+          if (tokensLeft(key, limits, atMs) < cost) ended.add(key)
+        })
       }
       return {
         onAdmission: onEntry,
@@ -43,14 +60,19 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
         onReceive(node, from, message) {
           if (message.type !== 'forward') return
           const checks = getOrCreate(unanswered, `${node} ${from}`, () => new Map())
+          const [{ sentMs }, atMs] = [message, world.nowMs]
           for (const { id, action, cost, hashHi, hashLo } of message.checks)
             if (action === 'check')
-              checks.set(id, { key: keyHashHex(hashHi, hashLo), atMs: world.nowMs, cost })
+              checks.set(id, { key: keyHashHex(hashHi, hashLo), sentMs, atMs, cost })
         },
         onSend(node, outbound) {
           if (outbound.type !== 'send' || outbound.message.type !== 'reply') return
           const checks = unanswered.get(`${node} ${outbound.to}`)
-          for (const { id } of outbound.message.decisions) checks?.delete(id)
+          for (const { id, verdict } of outbound.message.decisions) {
+            const forward = checks?.get(id)
+            checks?.delete(id)
+            if (forward !== undefined && verdict === 'over_limit') onRefusedForward(forward)
+          }
         },
         onEvent(node, event) {
           if (event.type === 'link' && !event.up) {
@@ -91,11 +113,7 @@ export function honestCustomersUnder(policy: OnPartition): Oracle {
           world.scheduleAt(answeredMs, () => {
             if (ended.has(key)) return
             ended.add(key)
-            const span = { fromMs: requestedMs, errorMs: errorMsOf(experiment) }
-            const used = (uses.get(key) ?? []).sort((a, b) => a.atMs - b.atMs)
-            const left = Math.min(
-              ...limits.map((limit) => limit.burst - mostUsed(limit, used, span)),
-            )
+            const left = tokensLeft(key, limits, requestedMs)
             if (left < request.cost) return
             report(
               `${node} refused ${request.cost} of ${request.key} (${answer.reason}), which had ${left.toFixed(2)} tokens left`,
@@ -111,6 +129,12 @@ interface Use {
   atMs: number
   readonly cost: number
   isMoved?: true
+}
+
+/** A check that a node has received at `atMs`. `sentMs` is by the clock of its sender. */
+interface Forward extends Use {
+  readonly key: string
+  readonly sentMs: number
 }
 
 /** A customer is not to blame for the time in which its check waits for a silent node. */
