@@ -82,16 +82,14 @@ func TestGoroutinesGetTheirOwnAnswersWhileANodeFails(t *testing.T) {
 	client := newClient(t, Options{URLs: []string{failing, echo}})
 	var group sync.WaitGroup
 	for number := range 16 {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			for range 20 {
 				rule := fmt.Sprint(number)
 				if answer, err := client.Check(context.Background(), Check{Rule: rule}); !answer.Allowed || answer.Rule != rule {
 					t.Errorf("rule %s: got %+v, %v", rule, answer, err)
 				}
 			}
-		}()
+		})
 	}
 	group.Wait()
 }

@@ -33,7 +33,7 @@ func exposeField(header http.Header, r *http.Request, name string) {
 		return
 	}
 	listed := strings.Join(header.Values(exposeHeaders), ", ")
-	for _, other := range strings.Split(listed, ",") {
+	for other := range strings.SplitSeq(listed, ",") {
 		if strings.EqualFold(strings.TrimSpace(other), name) {
 			return
 		}

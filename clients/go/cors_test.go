@@ -113,7 +113,7 @@ func TestBrowsersWhoseRequestsPassAreNeverRefused(t *testing.T) {
 				check.Key = anonymous
 			}
 		})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-		for _, user = range strings.Split("aabbccdd", "") {
+		for user = range strings.SplitSeq("aabbccdd", "") {
 			if preflight, put := send(handler, http.MethodOptions, page, ""), send(handler, http.MethodPut, page, ""); preflight.Code != 200 || put.Code != 200 {
 				t.Errorf("%q, user %s: got %d and %d", anonymous, user, preflight.Code, put.Code)
 			}

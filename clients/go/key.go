@@ -44,8 +44,7 @@ func hostOf(address string) string {
 		return address[1 : len(address)-1]
 	}
 	// Without brackets, a port is certain only after a complete IPv6 address.
-	if last := strings.LastIndexByte(address, ':'); last > 0 {
-		host := address[:last]
+	if host, _, hasColon := strings.CutLast(address, ":"); hasColon {
 		if strings.Contains(host, ".") || strings.Count(host, ":") == 7 && !strings.Contains(host, "::") {
 			return host
 		}

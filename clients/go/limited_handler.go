@@ -199,7 +199,6 @@ func copyBack(outer, inner *http.Request) {
 }
 
 func (h *limitedHandler) writeError(w http.ResponseWriter, r *http.Request, checks []Check, err error) {
-	var rejected *RequestError
 	var rules []string
 	hasCosts := true
 	for _, check := range checks {
@@ -207,8 +206,8 @@ func (h *limitedHandler) writeError(w http.ResponseWriter, r *http.Request, chec
 		hasCosts = hasCosts && (check.Cost == nil || *check.Cost >= 0)
 	}
 	rule := strings.Join(rules, ", ")
-	switch {
-	case !errors.As(err, &rejected):
+	switch rejected, isRejected := errors.AsType[*RequestError](err); {
+	case !isRejected:
 		// The context has ended while the request waited.
 		writeProblem(w, overloaded())
 	case rejected.Code == "invalid_cost" && hasCosts:

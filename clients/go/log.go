@@ -104,7 +104,7 @@ type logLine struct{ message, rule, code string }
 
 func (l *throttledLog) print(ctx context.Context, level slog.Level, message, rule string, cause error) {
 	line := logLine{message: message, rule: rule}
-	if rejected := (*RequestError)(nil); errors.As(cause, &rejected) {
+	if rejected, ok := errors.AsType[*RequestError](cause); ok {
 		line.code = rejected.Code
 	}
 	if l.isDue(line) {

@@ -14,7 +14,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -80,9 +79,8 @@ func TestOuterMiddlewareSeesTheRouteAndTheFormButKeepsItsContext(t *testing.T) {
 	if _, hasAnswer := AnswerOf(r.Context()); r.PathValue("id") != "7" || r.Form.Get("page") != "2" || hasAnswer {
 		t.Errorf("got %+v", r)
 	}
-	// Go 1.22 does not have the field.
-	if pattern := reflect.ValueOf(*r).FieldByName("Pattern"); pattern.IsValid() && pattern.String() != "GET /users/{id}" {
-		t.Errorf("got the pattern %q", pattern)
+	if r.Pattern != "GET /users/{id}" {
+		t.Errorf("got the pattern %q", r.Pattern)
 	}
 }
 

@@ -189,8 +189,8 @@ func (p *pool) connectFailed(err error) {
 		return
 	}
 	// A timeout may come from a pause of this process. Callers have their own, which does not count pauses.
-	var netError net.Error
-	isTimeout := errors.As(err, &netError) && netError.Timeout()
+	netError, isNetError := errors.AsType[net.Error](err)
+	isTimeout := isNetError && netError.Timeout()
 	// One attempt fails one caller, and the exchanges before it whose callers are gone.
 	for len(p.waiting) > 0 {
 		_, isAbandoned := p.waiting[0].state()

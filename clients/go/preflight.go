@@ -83,7 +83,7 @@ func (l *limit) askForBlocks(ctx context.Context, request Request) Decision {
 	// The request that follows reports any other error.
 	rule := request.Checks[0].Rule
 	if err != nil {
-		return Decision{Answer: Answer{Allowed: true, Rule: rule, Reason: "fallback_open"}}
+		return Decision{Allowed: true, Rule: rule, Reason: "fallback_open"}
 	}
 	decision := request.withSteps(l.client.conclude(ctx, rule, reply.Decision))
 	if rest, ok := request.without(decision); ok {

@@ -124,11 +124,11 @@ func (b *answerBody) reply(header http.Header) reply {
 }
 
 func (b *answerBody) decision(header http.Header) Decision {
-	decision := Decision{Used: b.Used, Usage: b.Usage, Answer: Answer{
+	decision := Decision{
 		Allowed: *b.Allowed, Rule: b.Rule, Reason: b.Reason, Limit: b.Limit, Remaining: b.Remaining,
 		RetryAfter: milliseconds(b.RetryAfterMs), Reset: milliseconds(b.ResetMs), Delay: milliseconds(b.DelayMs),
-		Header: header, Permit: b.Permit, Reservation: b.Reservation,
-	}}
+		Header: header, Permit: b.Permit, Reservation: b.Reservation, Used: b.Used, Usage: b.Usage,
+	}
 	if b.Permit {
 		decision.permitTime = time.Now()
 	}

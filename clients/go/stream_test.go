@@ -95,13 +95,11 @@ func TestGoroutinesShareLinesAndGetTheirOwnAnswers(t *testing.T) {
 	const count = 4 * maxUnanswered
 	var group sync.WaitGroup
 	for number := range count {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			if answer := checkOn(client, fmt.Sprint(number)); !answer.Allowed || answer.Rule != fmt.Sprint(number) {
 				t.Errorf("check %d: got %+v", number, answer)
 			}
-		}()
+		})
 	}
 	group.Wait()
 	if lines.Load() >= count {

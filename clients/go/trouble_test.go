@@ -89,11 +89,7 @@ var computed atomic.Int64
 func together(count int, work func()) {
 	var group sync.WaitGroup
 	for range count {
-		group.Add(1)
-		go func() {
-			defer group.Done()
-			work()
-		}()
+		group.Go(work)
 	}
 	group.Wait()
 }

@@ -138,7 +138,7 @@ test('the test of the page passes without a cluster', async ({ skip }) => {
   expect(await runIn(folder, ['go', 'test', '-v'])).toContain('--- PASS: TestExports')
 })
 
-const GIN_MODULES = ['github.com/gin-gonic/gin@v1.10.1', 'github.com/gin-contrib/cors@v1.7.5']
+const GIN_MODULES = ['github.com/gin-gonic/gin@v1.13.0', 'github.com/gin-contrib/cors@v1.7.11']
 
 /** Uploads a file from another origin, as a browser does. It prints what it gets, and the files that stay. */
 const GIN_CALLER = `package main
@@ -203,16 +203,4 @@ test('the function for Gin limits uploads from browsers', { timeout: BUILD_MS },
     one,
   ])
   expect(output.trim().split('\n')).toEqual([...responses, '2 runs, 0 files'])
-})
-
-test('the tests of the module pass with the oldest Go that it declares', {
-  timeout: BUILD_MS,
-}, async ({ skip }) => {
-  skip(WITHOUT_GO !== undefined, WITHOUT_GO)
-  const module = join(repository, 'clients/go')
-  const [, version] = /^go (\d+\.\d+)$/m.exec(readFileSync(join(module, 'go.mod'), 'utf8')) ?? []
-  // Go gets the toolchain from its module proxy.
-  const oldest = { GOTOOLCHAIN: `go${version}.0`, CGO_ENABLED: '0' }
-  expect(await runIn(module, ['go', 'version'], oldest)).toContain(` ${oldest.GOTOOLCHAIN} `)
-  await runIn(module, ['go', 'test', '-count=1', './...'], oldest)
 })

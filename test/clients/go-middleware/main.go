@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -91,8 +92,7 @@ func main() {
 	must(0, json.Unmarshal([]byte(os.Args[1]), &config))
 	client := must(weir.New(weir.Options{URLs: []string{config.URL}, OnFailure: config.ClientOnFailure, Deadline: time.Minute}))
 	var handler http.Handler = http.HandlerFunc(handle)
-	for index := len(config.Limits) - 1; index >= 0; index-- {
-		one := config.Limits[index]
+	for _, one := range slices.Backward(config.Limits) {
 		handler = must(client.Middleware(one.MiddlewareOptions)).LimitAll(one.request)(handler)
 	}
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {

@@ -154,8 +154,7 @@ func readUsage(ctx context.Context, c command) (result, error) {
 		question.Keys = append(question.Keys, key)
 	}
 	read, err := client.Usage(ctx, question)
-	var failure *weir.Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*weir.Failure](err); ok {
 		return result{"failure": failure.Code}, nil
 	}
 	keys := []result{}

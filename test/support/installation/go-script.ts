@@ -9,7 +9,7 @@ export class GoScript {
 
   /** @param requirements Modules with their versions, such as `example.org/module v1.2.3`. */
   constructor(source: string, requirements: readonly string[]) {
-    const lines = ['module test', 'go 1.24', ...requirements.map((module) => `require ${module}`)]
+    const lines = ['module test', 'go 1.27', ...requirements.map((module) => `require ${module}`)]
     writeFileSync(join(this.#folder, 'go.mod'), `${lines.join('\n')}\n`)
     writeFileSync(join(this.#folder, 'main.go'), source)
   }
