@@ -1,18 +1,17 @@
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { PYTHON_PACKAGE } from '../clients/python-package.ts'
+import { noPython, PYTHON_PACKAGE } from '../clients/python-package.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { runIn } from './install.ts'
 
-// The oldest and the newest version of all that pyproject.toml declares.
+// The oldest and the newest version of the libraries that pyproject.toml declares.
 
 const project = readFileSync(join(PYTHON_PACKAGE, 'pyproject.toml'), 'utf8')
-const [, OLDEST_PYTHON] = /^requires-python = ">=(.*)"$/m.exec(project) ?? []
 const OLDEST = Array.from(project.matchAll(/"([\w-]+)>=([\d.]+)"/g), ([, name, version]) => {
   return `${name}==${version}`
 })
@@ -21,23 +20,21 @@ const FOR_TESTS =
 const RULE = { name: 'limits', limits: 'unlimited', limits_from_request: true }
 const INSTALL_MS = 600_000
 
-const noConda = spawnSync('micromamba', ['--version']).status !== 0
 const nodes = nodesToClose()
 
 describe.for([
-  { age: 'oldest', interpreter: `python=${OLDEST_PYTHON}`, packages: OLDEST },
-  { age: 'newest', interpreter: 'python', packages: [] },
-])('the $age versions', ({ interpreter, packages }) => {
-  if (noConda) {
-    test('work', ({ skip }) => skip('needs micromamba, which installs Python'))
+  { age: 'oldest', packages: OLDEST },
+  { age: 'newest', packages: [] },
+])('the $age versions', ({ packages }) => {
+  if (noPython !== undefined) {
+    test('work', ({ skip }) => skip(noPython))
     return
   }
   const { folder } = temporaryFolder()
   const python = join(folder, 'python/bin/python')
 
   beforeAll(async () => {
-    const create = ['micromamba', 'create', '--yes', '--prefix', join(folder, 'python')]
-    await runIn(folder, [...create, '--override-channels', '-c', 'conda-forge', interpreter, 'pip'])
+    await runIn(folder, ['python3', '-m', 'venv', 'python'])
     const own = `${PYTHON_PACKAGE}[limits,rest-framework]`
     const install = [python, '-m', 'pip', 'install', '--quiet', '--no-compile']
     await runIn(folder, [...install, own, ...packages, ...FOR_TESTS.split(' ')])
@@ -55,7 +52,7 @@ describe.for([
   }
 
   test('pass the tests of the package', async () => {
-    // Libraries warn about what other versions of Python have deprecated.
+    // Libraries that are not pinned may use what Python has deprecated.
     const options = ['-p', 'no:cacheprovider', '-W', 'ignore::DeprecationWarning']
     const pytest = [python, '-B', '-m', 'pytest', '--quiet', ...options]
     expect(await runIn(PYTHON_PACKAGE, pytest)).toMatch(/\d+ passed/)

@@ -8,13 +8,13 @@ import { folderOfTest } from '../support/temporary-folder.ts'
 
 export const PYTHON_PACKAGE = join(repository, 'clients/python')
 
-const PROBE = 'import pip, sys; assert sys.version_info >= (3, 10)'
+const PROBE = 'import pip, sys; assert sys.version_info >= (3, 15)'
 
 /** Why this machine cannot run the package. */
 export const noPython =
   spawnSync('python3', ['-c', PROBE]).status === 0
     ? undefined
-    : 'needs python3 of version 3.10 or later, with pip'
+    : 'needs python3 of version 3.15 or later, with pip'
 
 /** Installs packages into a folder. `pythonWith` runs programs that import them. */
 export async function installPython(folder: string, ...packages: string[]): Promise<void> {

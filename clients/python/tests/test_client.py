@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from enum import Enum
 from typing import Any
 
@@ -250,7 +250,7 @@ def test_refuses_invalid_options(options: dict[str, Any], message: str) -> None:
 
 def test_sends_numbers_and_dates_as_text(node: ScriptedNode) -> None:
     with client_of(node.url) as client:
-        for since in (1769851800, date(2026, 1, 31), datetime(2026, 1, 31, tzinfo=timezone.utc)):
+        for since in (1769851800, date(2026, 1, 31), datetime(2026, 1, 31, tzinfo=UTC)):
             client.check("api", "a", descriptors={"since": since})
     sent = [body["descriptors"]["since"] for _, body in node.requests]
     assert sent == ["1769851800", "2026-01-31", "2026-01-31T00:00:00+00:00"]

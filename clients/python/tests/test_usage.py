@@ -2,7 +2,7 @@ import json
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import asdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 from scripted_node import MONTH, PATIENCE_MS, ScriptedNode, decision, response
@@ -18,7 +18,7 @@ def client(node: ScriptedNode) -> Iterator[Client]:
 
 def test_reads_the_renewal_as_a_time_in_utc(client: Client, node: ScriptedNode) -> None:
     node.always(decision(usage=[MONTH | {"later": "field"}]))
-    renews = datetime(2027, 2, 28, 9, 30, tzinfo=timezone.utc)
+    renews = datetime(2027, 2, 28, 9, 30, tzinfo=UTC)
     assert client.check("api", "ada", usage=True).usage == [
         LimitUsage(
             rule="api", rate="1000/month", limit=1000, used=800, remaining=200, renews=renews
@@ -30,8 +30,8 @@ def test_reads_a_grant_and_the_ended_period(client: Client, node: ScriptedNode) 
     previous = {"used": 7, "start": "2026-12-01T00:00:00.000Z", "end": "2027-01-01T00:00:00.000Z"}
     node.always(decision(usage=[MONTH | {"granted": 50, "previous": previous}]))
     [usage] = client.check("api", "ada", usage=True).usage or []
-    start = datetime(2026, 12, 1, tzinfo=timezone.utc)
-    end = datetime(2027, 1, 1, tzinfo=timezone.utc)
+    start = datetime(2026, 12, 1, tzinfo=UTC)
+    end = datetime(2027, 1, 1, tzinfo=UTC)
     ended = usage.previous
     assert ended is not None
     assert (usage.granted, ended.used, ended.start, ended.end) == (50, 7, start, end)

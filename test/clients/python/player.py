@@ -82,7 +82,7 @@ def result_of(answer):
 
 
 def error_of(error):
-    is_timeout = isinstance(error, asyncio.TimeoutError)
+    is_timeout = isinstance(error, TimeoutError)
     return {"error": "timeout" if is_timeout else getattr(error, "code", str(error))}
 
 
@@ -101,7 +101,7 @@ def start(op, timeoutMs=None, **fields):
         return method(**fields)
     if loop:
         return asyncio.wait_for(method(**fields), timeoutMs / 1000)
-    with Timeout(timeoutMs / 1000, asyncio.TimeoutError()):
+    with Timeout(timeoutMs / 1000, TimeoutError()):
         return method(**fields)
 
 

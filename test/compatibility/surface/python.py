@@ -17,6 +17,8 @@ def definitions(scope):
             found[ast.unparse(node.targets[0])] = node
         elif isinstance(node, ast.AnnAssign):
             found[ast.unparse(node.target)] = node
+        elif isinstance(node, ast.TypeAlias):
+            found[node.name.id] = node
         elif hasattr(node, "name"):
             found[node.name] = node
     return found
@@ -66,7 +68,7 @@ def class_lines(node):
 
 
 def describe(path, node):
-    if isinstance(node, ast.Assign):
+    if isinstance(node, ast.Assign | ast.TypeAlias):
         return f"{path} = {ast.unparse(node.value)}"
     if not isinstance(node, ast.ClassDef):
         return f"def {signature(path, node)}"

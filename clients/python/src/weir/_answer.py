@@ -2,13 +2,12 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from ._http import Reply
 from ._usage import KeyUsage, LimitUsage, read_usage
 
-T = TypeVar("T")
-Reader = Callable[[dict[str, Any], dict[str, str]], T]
+type Reader[T] = Callable[[dict[str, Any], dict[str, str]], T]
 """Reads the body and headers of a response with status 200. It raises if no node has sent it."""
 
 _LIMIT_HEADERS = ("ratelimit", "x-ratelimit-", "retry-after")
@@ -66,7 +65,7 @@ class Answer:
     usage: list[LimitUsage] | None = field(default=None, kw_only=True)
     """With `usage=True`: each limit of the key. Empty if the key is unlimited or blocked. None if
     the limiter fails, or if no node with the counts of the key has answered."""
-    steps: "list[Answer] | None" = field(default=None, kw_only=True)
+    steps: list[Answer] | None = field(default=None, kw_only=True)
     """For several rules: the answer of each step, in their order. None if the limiter fails."""
 
     def __bool__(self) -> bool:
@@ -95,7 +94,7 @@ class RequestError(Exception):
         return f"{self.code}: {self.detail}"
 
 
-def read_outcome(
+def read_outcome[T](
     response: Reply, url: str, path: str, read: Reader[T]
 ) -> T | Failure | RequestError:
     body = response.body if isinstance(response.body, dict) else {}
@@ -103,7 +102,7 @@ def read_outcome(
     if status == 200:
         try:
             return read(body, response.headers)
-        except (LookupError, TypeError, ValueError):
+        except LookupError, TypeError, ValueError:
             pass
     code, detail = body.get("code"), body.get("detail")
     has_detail = isinstance(code, str) and isinstance(detail, str)

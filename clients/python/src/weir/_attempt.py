@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._answer import RULE_CODES, Failure, OwnTrouble, Reader, RequestError, read_outcome
 from ._connection import Connection
@@ -17,8 +17,6 @@ from ._places import Places, Ticket
 from ._process import shortage_of
 from ._stream import STREAM_PROTOCOL, STREAMED_BYTES_MAX, read_result
 from ._waiting import Steps
-
-T = TypeVar("T")
 
 CIRCUIT_OPEN = Failure("circuit_open", "The limiter failed recently, so it was not asked.")
 _QUEUE_DEADLINES_MAX = 10  # How long a call waits for a connection while other calls use them.
@@ -32,7 +30,7 @@ _encode: Callable[[object], str] = json.JSONEncoder(separators=(",", ":"), allow
 
 
 @dataclass(slots=True)
-class Request(Generic[T]):
+class Request[T]:
     path: str
     body: dict[str, Any]
     read: Reader[T]
@@ -45,7 +43,7 @@ class Request(Generic[T]):
     """It does not wait for other checks."""
 
 
-class Attempt(Generic[T]):
+class Attempt[T]:
     def __init__(self, node: Node, request: Request[T], share: float) -> None:
         """The node has `share` seconds to answer."""
         self.node = node

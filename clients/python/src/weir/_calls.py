@@ -254,7 +254,7 @@ class Calls:
         body = {"reservation": reservation, "costs": dict(costs)}
         return (yield from self._adjust("/v1/settle", body, is_repeatable=True))
 
-    def _failing(self, on_failure: Literal["open", "closed"] | None) -> "Calls":
+    def _failing(self, on_failure: Literal["open", "closed"] | None) -> Calls:
         """The same connections and counts, for a limit with an `on_failure` of its own."""
         if on_failure is None or (on_failure == "open") == self._is_open:
             return self

@@ -2,16 +2,13 @@
 
 from collections.abc import Callable, Coroutine
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ._calls import Calls
 from ._waiting import Call, run_blocking, run_in_loop
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def _blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
+def _blocking[**P, T](start: Callable[P, Call[T]]) -> Callable[P, T]:
     @wraps(start)
     def run(*args: P.args, **kwargs: P.kwargs) -> T:
         return run_blocking(start(*args, **kwargs))
@@ -19,7 +16,7 @@ def _blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
     return run
 
 
-def _awaiting(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+def _awaiting[**P, T](start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     @wraps(start)
     async def run(*args: P.args, **kwargs: P.kwargs) -> T:
         return await run_in_loop(start(*args, **kwargs))

@@ -100,7 +100,7 @@ class Connection:
                 return self._tls.read(_READ_BYTES)
             except ssl.SSLWantReadError:
                 pass
-            except (ssl.SSLEOFError, ssl.SSLZeroReturnError):
+            except ssl.SSLEOFError, ssl.SSLZeroReturnError:
                 return b""
             self._fill()
 

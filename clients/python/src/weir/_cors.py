@@ -18,7 +18,7 @@ class CorsRequest(NamedTuple):
     is_preflight: bool
 
     @classmethod
-    def of(cls, method: str, header: Callable[[str], str | None]) -> "CorsRequest":
+    def of(cls, method: str, header: Callable[[str], str | None]) -> CorsRequest:
         if not (origin := header("origin")):
             return cls(None, False)
         is_preflight = (

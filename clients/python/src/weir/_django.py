@@ -5,7 +5,7 @@ import os
 from collections.abc import Awaitable, Callable, Iterable
 from functools import cache, partial
 from inspect import isawaitable
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 
 from asgiref.sync import async_to_sync, sync_to_async
 from django.conf import settings
@@ -22,9 +22,8 @@ from ._guard import Check, Denial, Guard, OnFailure
 from ._headers import with_limit_headers
 from ._tokens import Outcome, Taken, Tokens
 
-T = TypeVar("T")
-OfRequest = Callable[[Any], T | Awaitable[T]]
-Count = Literal["all", "failed"] | Callable[[Any, Any], int | Awaitable[int]]
+type OfRequest[T] = Callable[[Any], T | Awaitable[T]]
+type Count = Literal["all", "failed"] | Callable[[Any, Any], int | Awaitable[int]]
 
 _ANSWER = "weir.answer"
 _FAILED_STATUS_MIN = 400
@@ -205,5 +204,5 @@ def _value(option: object, *arguments: object) -> Any:
     return async_to_sync(_result_of)(value) if isawaitable(value) else value
 
 
-async def _result_of(value: Awaitable[T]) -> T:
+async def _result_of[T](value: Awaitable[T]) -> T:
     return await value

@@ -3,7 +3,7 @@
 from contextlib import closing, suppress
 from dataclasses import replace
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._answer import FINAL_CODES, Answer, Failure, RequestError, read_answer
 from ._attempt import CIRCUIT_OPEN, Attempt, Request
@@ -12,8 +12,6 @@ from ._places import Ticket
 from ._process import start_thread
 from ._waiting import Call, Interest, run_blocking
 
-T = TypeVar("T")
-
 _TICKS_PER_DEADLINE = 10
 _QUEUE_TICKS_PER_DEADLINE = 4  # Fewer, because thousands of checks can wait for a silent node.
 _TIMER_SECONDS = 0.002  # Timers are so late in a process that has nothing to do.
@@ -21,7 +19,7 @@ _MOMENT_SECONDS = 0.005
 _IMPATIENCE_SECONDS = 10  # For so long after a caller has given up, calls are no trials.
 
 
-class _Attempts(Generic[T]):
+class _Attempts[T]:
     """The running attempts of one call, and its clock.
 
     The clock counts only the time of the nodes. A call wakes several times within its deadline. If
@@ -79,7 +77,7 @@ class _Attempts(Generic[T]):
             self.now += passed
 
 
-def post(nodes: list[Node], request: Request[T]) -> Call[T | Failure]:
+def post[T](nodes: list[Node], request: Request[T]) -> Call[T | Failure]:
     if nodes[0].is_failing and all(node.is_failing for node in nodes):
         for node in nodes:
             node.retry_after_pause()
@@ -102,7 +100,7 @@ def post(nodes: list[Node], request: Request[T]) -> Call[T | Failure]:
                 node.call_failed_at = monotonic()
 
 
-def _ask_in_order(
+def _ask_in_order[T](
     nodes: list[Node], request: Request[T], attempts: _Attempts[T]
 ) -> Call[T | Failure]:
     """A silent node has half of the remaining time before the next one is asked, too.

@@ -6,7 +6,7 @@ from ._keys import fit_key
 from ._warnings import Warnings
 
 _KEYS_MAX = 10_000
-_Given = dict[tuple[str, str], tuple[object, object]]
+type _Given = dict[tuple[str, str], tuple[object, object]]
 _of_client: WeakKeyDictionary[object, tuple[_Given, Warnings]] = WeakKeyDictionary()
 
 

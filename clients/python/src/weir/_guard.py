@@ -20,8 +20,8 @@ from ._keys import address_key, key_text
 from ._proxies import is_private, is_proxy
 from ._warnings import Warnings
 
-OnFailure = Literal["open", "closed"]
-HeaderOf = Callable[[str], str | None]
+type OnFailure = Literal["open", "closed"]
+type HeaderOf = Callable[[str], str | None]
 
 _PROBLEM_TYPES = {
     "quota_exceeded": ("quota-exceeded", "Quota Exceeded"),

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-Headers = list[tuple[str, str]]
+type Headers = list[tuple[str, str]]
 
 _EXPOSE = "access-control-expose-headers"
 _LEGACY = "x-ratelimit-"

@@ -31,7 +31,7 @@ def parse_json(data: bytes) -> Any:
     try:
         text = data.decode().strip()
         value, end = _decode(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value if end == len(text) else None
 

@@ -14,7 +14,7 @@ _PAUSE_SECONDS_MAX = 3600
 class Node:
     """An address with its breaker. A race between threads costs at most an additional attempt."""
 
-    def __init__(self, pool: Pool, on_answer: "list[Callable[[Node], None]]") -> None:
+    def __init__(self, pool: Pool, on_answer: list[Callable[[Node], None]]) -> None:
         self.pool = pool
         self.refused_reports: set[str] = set()
         """Fields of reports that it refuses. This holds until it fails, as in a restart."""

@@ -11,7 +11,7 @@ from time import monotonic
 class Ticket:
     """The claim of one call. Waiting for it needs no file."""
 
-    def __init__(self, places: "Places", group: Hashable, seconds: float) -> None:
+    def __init__(self, places: Places, group: Hashable, seconds: float) -> None:
         self._places = places
         self.group = group
         self.seconds = seconds

@@ -36,6 +36,6 @@ def start_thread(work: Callable[[], None]) -> bool:
     try:
         # Unlike `Thread.start`, this does not block an event loop until the thread runs.
         _thread.start_new_thread(work, ())
-    except (RuntimeError, MemoryError):
+    except RuntimeError, MemoryError:
         return False
     return True

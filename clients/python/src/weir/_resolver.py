@@ -10,7 +10,7 @@ from typing import Any
 from ._process import shortage_of, start_thread
 from ._waiting import Steps
 
-Address = tuple[int, Any]
+type Address = tuple[int, Any]
 """A family, and what `connect` takes."""
 
 _PATIENCE_SECONDS = 0.05  # If a look-up takes longer, the known addresses are used.

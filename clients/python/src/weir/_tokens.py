@@ -5,20 +5,18 @@ from collections.abc import Awaitable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from ._answer import Answer, Failure, RequestError
 from ._calls import Calls
 from ._guard import Check, Denial, Guard
 from ._waiting import Call, run_blocking, run_in_loop
 
-T = TypeVar("T")
-
 _PREFLIGHT, _KEYLESS_PREFLIGHT = "preflight:", "preflight-keyless:"
 _tasks: set[asyncio.Task[Any]] = set()  # A loop refers to its tasks only weakly.
 
 
-def in_own_task(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def in_own_task[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     """The work also ends if the request is cancelled."""
     task = asyncio.create_task(work)
     _tasks.add(task)
@@ -37,7 +35,7 @@ class Taken:
     """Whether another throttle has refused the request."""
 
 
-Outcome = Taken | Denial | None
+type Outcome = Taken | Denial | None
 """None if the request is not limited."""
 
 

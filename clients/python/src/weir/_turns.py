@@ -15,7 +15,7 @@ from ._places import Places
 from ._process import files_max
 from ._waiting import Call, sleep
 
-Ask = Callable[[int], Call[Answer | Failure]]
+type Ask = Callable[[int], Call[Answer | Failure]]
 """Sends the call. The node may hold it for so many milliseconds."""
 
 _HELD_MAX = 2000

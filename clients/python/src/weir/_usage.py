@@ -5,10 +5,10 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
 from typing import Any, Literal
 
-Descriptors = Mapping[str, object]
+type Descriptors = Mapping[str, object]
 """Ids, dates and members of enums are sent as text. `None` is left out."""
 
-Limits = Sequence[Mapping[str, object]] | Literal["unlimited"]
+type Limits = Sequence[Mapping[str, object]] | Literal["unlimited"]
 """In the syntax of the rules file, such as `[{"rate": "100/m"}]`."""
 
 
@@ -115,4 +115,4 @@ def _read_period(found: Any) -> EndedPeriod | None:
 
 
 def _read_time(text: object) -> datetime:
-    return datetime.fromisoformat(str(text).replace("Z", "+00:00"))  # Python 3.10 lacks `Z`.
+    return datetime.fromisoformat(str(text))

@@ -10,16 +10,14 @@ import select
 import threading
 from collections.abc import Generator
 from time import monotonic
-from typing import TypeVar
 
 from ._places import Ticket
 
-T = TypeVar("T")
-Interest = tuple[int, bool]
+type Interest = tuple[int, bool]
 """A file descriptor, and whether it has to become writable instead of readable."""
-Steps = Generator[Interest | Ticket | None, None, T]
+type Steps[T] = Generator[Interest | Ticket | None, None, T]
 """A part of a call. After None it is resumed in a moment."""
-Call = Generator[tuple[list[Interest] | Ticket, float], None, T]
+type Call[T] = Generator[tuple[list[Interest] | Ticket, float], None, T]
 """It is resumed when a socket is ready, the ticket has its place, or the seconds have passed."""
 
 
@@ -29,7 +27,7 @@ def sleep(seconds: float) -> Call[None]:
         yield [], left
 
 
-def run_blocking(call: Call[T]) -> T:
+def run_blocking[T](call: Call[T]) -> T:
     try:
         while True:
             try:
@@ -42,7 +40,7 @@ def run_blocking(call: Call[T]) -> T:
         call.close()
 
 
-async def run_in_loop(call: Call[T]) -> T:
+async def run_in_loop[T](call: Call[T]) -> T:
     # After a cancellation this closes the connection, which frees a place in the queue of a node.
     try:
         while True:

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ._client import AsyncClient
 from ._cors import CorsRequest
@@ -14,14 +14,12 @@ from ._usage import Descriptors, Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
 
-P = ParamSpec("P")
-T = TypeVar("T")
-Scope = MutableMapping[str, Any]
-Message = MutableMapping[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-Application = Callable[[Scope, Receive, Send], Awaitable[None]]
-OfScope = Callable[[Scope], T | Awaitable[T]]
+type Scope = MutableMapping[str, Any]
+type Message = MutableMapping[str, Any]
+type Receive = Callable[[], Awaitable[Message]]
+type Send = Callable[[Message], Awaitable[None]]
+type Application = Callable[[Scope, Receive, Send], Awaitable[None]]
+type OfScope[T] = Callable[[Scope], T | Awaitable[T]]
 
 # With *, uvicorn takes the first address of the header, which the visitor writes. Without it,
 # uvicorn trusts no Unix socket.
@@ -35,7 +33,7 @@ def client_address(scope: Scope) -> str | None:
     return (scope.get("client") or [None])[0] or None
 
 
-def _failing_at_start(init: Callable[P, None]) -> Callable[P, None]:
+def _failing_at_start[**P](init: Callable[P, None]) -> Callable[P, None]:
     """Starlette creates its middleware for the first event, which is the start of the server.
 
     To uvicorn, an error at this point means that the application has no such events, and it starts.

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Iterable
 from functools import wraps
-from typing import Any, TypeVar, cast
+from inspect import iscoroutinefunction
+from typing import Any, cast
 
-from asgiref.sync import iscoroutinefunction
 from django.http import HttpRequest, HttpResponse
 
 from ._client import AsyncClient, Client
@@ -13,8 +13,6 @@ from ._guard import Denial, OnFailure
 from ._usage import Descriptors, Limits
 
 __all__ = ["answer_of", "async_client", "client", "rate_limit"]
-
-View = TypeVar("View", bound=Callable[..., Any])
 
 _ADDRESS_REMEDY = (
     "let REMOTE_ADDR come from it: wrap the WSGI application in Werkzeug's ProxyFix, "
@@ -32,7 +30,7 @@ def async_client() -> AsyncClient:
     return clients().awaiting
 
 
-def rate_limit(
+def rate_limit[View: Callable[..., Any]](
     rule: str,
     *,
     key: OfRequest[object] | None = None,

@@ -133,13 +133,7 @@ class WeirStorage(Storage, MovingWindowSupport):
     def base_exceptions(self) -> tuple[type[Exception], ...]:
         return UnavailableError, RequestError
 
-    def incr(self, key: str, expiry: int, amount: int = 1, *, elastic_expiry: bool = False) -> int:
-        if elastic_expiry:
-            self._warn(
-                "elastic",
-                "Weir counts fixed-window-elastic-expiry as fixed-window, so hits do not extend a "
-                "window. Version 5 of limits has removed this strategy: choose moving-window.",
-            )
+    def incr(self, key: str, expiry: int, amount: int = 1) -> int:
         window = _fixed_window(key)
         try:
             answer = self._take(window, amount)
@@ -302,7 +296,7 @@ def _limit_of(key: str) -> tuple[int, int]:
     try:
         _, amount, multiples, unit = key.rsplit("/", 3)
         return int(amount), GRANULARITIES[unit](int(amount), int(multiples)).get_expiry()
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         raise ValueError(f"The key {key!r} names no limit: use RateLimitItem.key_for().") from None
 
 

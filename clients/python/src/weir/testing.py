@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from http.client import parse_headers
 from socketserver import StreamRequestHandler, ThreadingTCPServer
 from typing import Any
@@ -20,7 +20,7 @@ from ._calls import COST_MAX
 __all__ = ["FakeNode", "RecordedCheck"]
 
 _DAY_SECONDS = 86_400
-_Body = dict[str, Any]
+type _Body = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ class FakeNode:
             with suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
 
-    def __enter__(self) -> "FakeNode":
+    def __enter__(self) -> FakeNode:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -183,7 +183,7 @@ class FakeNode:
         }
 
     def _usage(self, steps: list[_Step]) -> list[_Body]:
-        renews = datetime.now(timezone.utc) + timedelta(seconds=_DAY_SECONDS)
+        renews = datetime.now(UTC) + timedelta(seconds=_DAY_SECONDS)
         return [
             {
                 "rule": step.rule,
@@ -205,7 +205,7 @@ def _tokens_of(limits: Any) -> int:
     try:
         texts = [str(one.get("burst", one.get("count", one.get("rate")))) for one in limits]
         return min(int(re.sub("/.*", "", text)) for text in texts)
-    except (AttributeError, TypeError, ValueError):
+    except AttributeError, TypeError, ValueError:
         detail = 'FakeNode cannot read these limits: write them like [{"rate": "100/m"}].'
         raise RequestError("invalid_limits", detail, 400) from None
 

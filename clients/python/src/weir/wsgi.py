@@ -13,9 +13,9 @@ from ._usage import Descriptors, Limits
 
 __all__ = ["RateLimitMiddleware", "client_address"]
 
-Environ = dict[str, Any]
-StartResponse = Callable[..., Any]
-Application = Callable[[Environ, StartResponse], Iterable[bytes]]
+type Environ = dict[str, Any]
+type StartResponse = Callable[..., Any]
+type Application = Callable[[Environ, StartResponse], Iterable[bytes]]
 
 _ADDRESS_REMEDY = (
     "wrap this middleware in Werkzeug's ProxyFix, with the number of your proxies as x_for"
