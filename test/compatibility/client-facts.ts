@@ -14,6 +14,7 @@ export function goFacts(lines: readonly string[]): Fact[] {
       const parts = inside(owner.parts, '.', text.replace(/[ ,(].*/, ''))
       return { text: `${owner.text} ${text}`, parts }
     }
+    if (text.startsWith('module ')) return { text, parts: [topPart('go.mod')] }
     if (text.startsWith('package ')) subpackage = [topPart(text.replace('package ', ''))]
     const [, receiver, name] = /^(?:func|type|var) (?:\(\w+ \*?(\w+)\) )?(\w+)/.exec(text) ?? []
     const prefix = subpackage[0]?.name ?? 'weir'
@@ -37,9 +38,13 @@ export function pythonFacts(lines: readonly string[]): Fact[] {
         return { text: `storage option ${name}`, parts: inside([topPart('storage')], '.', name) }
       })
     }
+    if (line.startsWith('package ')) return { text: line, parts: [topPart('pyproject.toml')] }
     const [, member] = /^ +(?:async )?(\w+)/.exec(line) ?? []
-    if (member !== undefined)
-      return signatureFacts(`${owner.name} ${line.trim()}`, inside([owner], '.', member))
+    if (member !== undefined) {
+      // Quotes around an annotation do not change its type.
+      const text = line.trim().replace(/^(\w+): '(.*)'$/, '$1: $2')
+      return signatureFacts(`${owner.name} ${text}`, inside([owner], '.', member))
+    }
     owner = topPart(/^(?:(?:async )?def |class )?(weir[\w.]*)/.exec(line)?.[1] ?? line)
     return signatureFacts(line, [owner])
   })

@@ -33,8 +33,10 @@ POST /v1/check
   'log-events': 'breaker_open info peer\nclock_ahead warn byMs',
   metrics: 'checks_total counter\n  {result} allowed denied\npeers gauge\n  {state} dead',
   options: 'admin --admin WEIR_ADMIN = 127.0.0.1:9090',
-  python: `class weir.Answer
+  python: `package weir-client; Python >=3.10
+class weir.Answer
   permit: bool
+  steps: 'list[Answer]'
 class weir.Client(url: str, *, deadline_ms: float=500)
   async check(rule: str, key: str, *, cost: int=1) -> Answer
   refund(rule: str, cost: int) -> Answer
@@ -75,7 +77,7 @@ test.each<[string, string | RegExp, string, ...string[]]>([
     'weir.Check',
     'weir.Client',
   ],
-  ['go', 'go 1.22', 'go 1.23', 'weir.module'],
+  ['go', 'go 1.22', 'go 1.23', 'go.mod'],
   ['http', /GET,HEAD.*\n.*/, '', '/api/v1/top'],
   ['http', 'POST', 'PUT', 'POST /v1/check'],
   ['http', 'maxLength=64', 'maxLength=63', 'POST /v1/check body.rule'],
@@ -89,6 +91,7 @@ test.each<[string, string | RegExp, string, ...string[]]>([
   ['metrics', /peers.*/s, '', 'peers'],
   ['metrics', ' denied', '', 'result: denied'],
   ['options', '9090', '9091', 'admin'],
+  ['python', '3.10', '3.15', 'pyproject.toml'],
   ['python', 'float=500', 'float=100', 'deadline_ms'],
   ['python', 'rule: str, key: str', 'key: str, rule: str', 'weir.Client.check'],
   ['python', '*, cost', '*, tier: str, cost', 'weir.Client.check'],
@@ -108,6 +111,7 @@ test.each([
   ['http', ' maxLength=64', ''],
   ['python', '*, cost', '*, tier: str | None=None, cost'],
   ['python', 'cost: int) ->', 'cost: int, *, again: bool=False) ->'],
+  ['python', "'list[Answer]'", 'list[Answer]'],
   ['python', 'ca_file', 'ca_file, prefix'],
 ])('in %s, changing %j to %j breaks nothing', (list, before, after) => {
   expect(changesAfter(list, before, after)).toEqual([])
