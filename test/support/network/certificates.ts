@@ -19,7 +19,10 @@ export class Authority {
 
   constructor() {
     const name = ['-subj', '/CN=authority', '-addext', 'basicConstraints=critical,CA:TRUE']
-    openssl('req', '-x509', ...KEY, '-keyout', this.#key, '-out', this.cert, '-days', '2', ...name)
+    // Python refuses an authority without this extension.
+    const usage = ['-addext', 'keyUsage=critical,keyCertSign']
+    const files = ['-keyout', this.#key, '-out', this.cert]
+    openssl('req', '-x509', ...KEY, ...files, '-days', '2', ...name, ...usage)
   }
 
   /** A certificate for loopback, whose files are called `file`, and replaced if they are there. */
