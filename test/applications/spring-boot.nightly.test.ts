@@ -34,7 +34,7 @@ let missing: string | undefined
 
 beforeAll(async () => {
   missing = [
-    findProgram('javac', '-version', 'default-jdk-headless'),
+    findProgram('javac', '-version', 'openjdk-25-jdk-headless'),
     findProgram('mvn', '--version', 'maven'),
   ].find((found) => found !== true)
   if (missing !== undefined) return

@@ -73,15 +73,11 @@ while (($line = fgets(STDIN)) !== false) {
 export const java: Language = {
   name: 'Java',
   blocks: examplesOf(PAGE, 'java'),
-  program: ['javac', '-version', 'default-jdk-headless'],
+  program: ['javac', '-version', 'openjdk-25-jdk-headless'],
   files: (code, example) => ({
     'Weir.java': code,
     'Main.java': `
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.nio.charset.StandardCharsets;
-import java.util.List;
-import java.util.Map;
+import module java.base;
 
 final class Main {
     static long runExample(String user, String plan) throws InterruptedException {
