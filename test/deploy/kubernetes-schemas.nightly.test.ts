@@ -33,14 +33,14 @@ const VARIANTS = {
   sidecars: ['mode="sidecar"', 'sidecar.applicationPorts=[3000]', ...WITH_ALL],
 }
 
-const OPERATOR = 'github.com/prometheus-operator/prometheus-operator@v0.93.0'
+const OPERATOR = 'github.com/prometheus-operator/prometheus-operator@v0.96.0'
 const OPERATOR_FILES = 'example/prometheus-operator-crd/monitoring.coreos.com'
 /** Go modules with the definitions of kinds that are not part of Kubernetes. */
 const CUSTOM_KINDS: Readonly<Record<string, readonly [string, string]>> = {
   ServiceMonitor: [OPERATOR, `${OPERATOR_FILES}_servicemonitors.yaml`],
   PrometheusRule: [OPERATOR, `${OPERATOR_FILES}_prometheusrules.yaml`],
   ScaledObject: [
-    'github.com/kedacore/keda/v2@v2.20.1',
+    'github.com/kedacore/keda/v2@v2.21.2',
     'config/crd/bases/keda.sh_scaledobjects.yaml',
   ],
 }

@@ -153,7 +153,7 @@ class NodeRedis implements RedisProgram {
 
 class RedisPy implements RedisProgram {
   readonly name = 'redis-py'
-  readonly #package = new PipPackage('redis==8.1.0')
+  readonly #package = new PipPackage('redis==8.2.1')
 
   install(): true | string {
     return this.#package.install()
@@ -174,7 +174,7 @@ class RedisPy implements RedisProgram {
   }
 }
 
-const GO_MODULES = ['github.com/redis/go-redis/v9 v9.24.0']
+const GO_MODULES = ['github.com/redis/go-redis/v9 v9.24.1']
 
 class GoRedis implements RedisProgram {
   readonly name = 'go-redis'
