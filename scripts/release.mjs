@@ -25,7 +25,7 @@ import { NODE, whyOutdated } from './release/node.mjs'
 import { pack, root, run } from './release/tools.mjs'
 import { buildWheel } from './release/wheel.mjs'
 
-const PACKAGER = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0'
+const PACKAGER = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2'
 const MACHINES = [
   { name: 'x64', arch: 'amd64', strip: 'x86_64-linux-gnu-strip' },
   { name: 'arm64', arch: 'arm64', strip: 'aarch64-linux-gnu-strip' },
@@ -50,9 +50,9 @@ const needed = ['go', 'libdeflate-gzip', ...MACHINES.map(({ strip }) => strip)]
 const missing = needed.filter((program) => spawnSync(program, ['--help']).error !== undefined)
 if (spawnSync('python3', ['-m', 'pip', '--version']).status !== 0) missing.push('pip')
 if (missing.length > 0) {
-  const packages =
-    'golang libdeflate-tools binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu python3-pip'
-  console.error(`Not found: ${missing.join(', ')}. Run: apt-get install ${packages}`)
+  const packages = 'libdeflate-tools binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu'
+  const advice = `Install Go 1.27 and Python 3.15, and run: apt-get install ${packages}`
+  console.error(`Not found: ${missing.join(', ')}. ${advice}`)
   process.exit(1)
 }
 

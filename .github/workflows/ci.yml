@@ -29,9 +29,9 @@ jobs:
           cache: npm
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.x"
+          python-version: "3.15"
       - run: .ci/run

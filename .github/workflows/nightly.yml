@@ -34,11 +34,15 @@ jobs:
           cache: npm
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.x"
+          python-version: "3.15"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: npm run test:nightly -- --shard ${{ matrix.shard }}/4
         env:
           TEST_BUDGET_MINUTES: 30

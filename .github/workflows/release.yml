@@ -49,13 +49,16 @@ jobs:
           cache: npm
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - name: Compare the tag with the version
         if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: apt-get update
-      - run: apt-get install --yes binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu libdeflate-tools python3-pip
+      - run: apt-get install --yes binutils-x86-64-linux-gnu binutils-aarch64-linux-gnu libdeflate-tools
       - run: npm ci --ignore-scripts
       - run: npm run release
       - uses: actions/upload-artifact@v7
@@ -87,8 +90,11 @@ jobs:
           cache: npm
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: actions/download-artifact@v8
         with:
           name: release

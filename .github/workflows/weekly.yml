@@ -27,8 +27,11 @@ jobs:
           cache: npm
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: npm ci --ignore-scripts
       - run: sudo apt-get update
       # Root, because the tests install programs and create network namespaces.

@@ -144,7 +144,7 @@ describe('what opens the admin door', () => {
       return connect(Number(new URL(url).port), '127.0.0.1')
     })
     const { server } = node.admin
-    await expect.poll(promisify(server.getConnections.bind(server))).toBe(sockets.length)
+    await expect.poll(() => promisify(server.getConnections.bind(server))()).toBe(sockets.length)
     // The node reads all guesses in one turn, so none is answered before the last one arrives.
     const startMs = performance.now()
     const fields = `Host: 127.0.0.1\r\nConnection: close\r\nAuthorization: Bearer ${OTHER}`

@@ -41,7 +41,9 @@ function within(schema: Schema, path: string): string[] {
     lines.push(...schemaLines(additionalProperties, `${path}.*`))
   }
   for (const [pattern, value] of Object.entries(patternProperties)) {
-    lines.push(...schemaLines(value, `${path}./${pattern}/`))
+    // Both patterns stand for any name.
+    const name = pattern === String.raw`^[\s\S]*$` ? '^.*$' : pattern
+    lines.push(...schemaLines(value, `${path}./${name}/`))
   }
   if (typeof schema.items === 'object') lines.push(...schemaLines(schema.items, `${path}[]`))
   for (const word of ['anyOf', 'oneOf', 'allOf']) {

@@ -180,7 +180,7 @@ it('a request has the status of its response, and is an error if the node fails'
   await closeNodes()
   const requests = collector.spans.filter(({ parentSpanId }) => parentSpanId === CALLER)
   const status = 'http.response.status_code'
-  const outcomes = requests.map(({ attributes, status: { code } }) => {
+  const outcomes = requests.map(({ attributes, status: { code = 0 } }) => {
     return [
       attributes[status] ?? attributes['rpc.grpc.status_code'],
       attributes['error.type'],
