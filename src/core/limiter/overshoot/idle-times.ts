@@ -128,8 +128,11 @@ export class IdleTime {
       ])
   }
 
-  /** Takes the result of `export` at the former owner, as far as it is older than the own pauses. */
-  import(exported: readonly number[], atMs: number): void {
+  /**
+   * Takes the result of `export` at the former owner, as far as it is older than the own pauses. `isBusy`: its
+   * bucket holds more than the counts show, so they prove no pause before `atMs`.
+   */
+  import(exported: readonly number[], atMs: number, isBusy = false): void {
     const older: Pause[] = []
     for (let at = 0; at + 1 < exported.length; at += 2) {
       const startMs = atMs - (exported[at] as number) - (exported[at + 1] as number)
@@ -138,7 +141,7 @@ export class IdleTime {
     }
     this.#pauses.unshift(...older)
     // With pauses of its own, this node has taken no later ones, so it still has to record that time.
-    this.#recordedMs = Math.max(this.#recordedMs, Math.min(this.#firstMs, atMs))
+    this.#recordedMs = Math.max(this.#recordedMs, isBusy ? atMs : Math.min(this.#firstMs, atMs))
     this.#firstMs = 0
   }
 

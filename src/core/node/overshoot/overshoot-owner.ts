@@ -166,7 +166,7 @@ export class OvershootOwner {
     // The former owner has found the key busy enough, so this node passes its history on, too.
     const burst = limit.capacityUnits / limit.tokenUnits
     const time = this.#idleTimes.of(rule, state.store, key, burst, nowMs)[index]
-    time?.import(pauses, atMs)
+    time?.import(pauses, atMs, uncountedMs > 0)
     if (uncountedMs === 0) return
     const store = state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, 0, nowMs)

@@ -22,3 +22,11 @@ test('a new owner has only the pauses of the former one for the time before the 
   time.recordUnused(105_000)
   expect(time.drain(6 * tokenUnits, 100_000)).toBe(3 * tokenUnits)
 })
+
+test('a node that gets a busy key back does not take its missing counts for a pause', () => {
+  const time = new IdleTime(LIMIT)
+  time.recordUnused(100_000)
+  time.import([], 105_000, true)
+  time.recordUnused(105_000)
+  expect(time.drain(6 * tokenUnits, 100_000)).toBe(6 * tokenUnits)
+})
