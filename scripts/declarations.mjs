@@ -13,9 +13,6 @@ const { exports = {} } = JSON.parse(readFileSync(join(root, 'package.json'), 'ut
 
 /** Statements that refer to another module, which is a file or a package. */
 const REFERENCE = /^(?:(?:import|export)\b[^;]*?\bfrom |import |declare module )'([^']+)'/gm
-/** Typed arrays have type arguments since TypeScript 5.7. They are the defaults. */
-const ARRAY_ARGUMENTS =
-  /\b((?:Big)?(?:Int|Uint|Float)\d+(?:Clamped)?Array|Buffer)<ArrayBuffer(?:Like)?>/g
 const INLINE_REFERENCE = /\bimport\('(\.[^']+)'\)/g
 
 /** The texts of `dist/types` by path. */
@@ -48,7 +45,7 @@ function linkedFastify() {
 function copy(file) {
   const path = relative(compiled, file)
   if (texts.has(path)) return
-  const text = readFileSync(file, 'utf8').replace(ARRAY_ARGUMENTS, '$1')
+  const text = readFileSync(file, 'utf8')
   // Files refer to each other in circles.
   texts.set(path, text)
   texts.set(path, text.replace(REFERENCE, statement).replace(INLINE_REFERENCE, inline))

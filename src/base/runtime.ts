@@ -1,6 +1,6 @@
 /** Whether this is the executable file. An import of the module would fail on Bun and Deno. */
 export function isSea(): boolean {
-  return process.getBuiltinModule?.('node:sea')?.isSea() ?? false
+  return process.getBuiltinModule('node:sea')?.isSea() ?? false
 }
 
 /** Says why a node cannot run here. `versions` are those of the process. Undefined on Node.js. */

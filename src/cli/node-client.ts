@@ -110,6 +110,8 @@ export async function openConnection(
   const agent = new Agent({
     connect: { ...connect, ...(socketPath !== undefined && { socketPath }) },
     maxResponseSize: responseBytesMax,
+    // Only the errors of HTTP/1.1 show whether a node was reached.
+    allowH2: false,
   })
   let isOpen = false
   agent.once('connect', () => {

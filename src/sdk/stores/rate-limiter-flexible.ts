@@ -58,7 +58,7 @@ const KNOWN_OPTIONS = [...LIBRARY_OPTIONS, ...WEIR_OPTIONS]
 /**
  * Replaces `RateLimiterRedis` of rate-limiter-flexible: `new RateLimiterWeir({ points, duration })`.
  *
- * The library still decides. This class has the four methods by which it reaches any of its stores.
+ * The library still decides. This class has the methods by which it reaches any of its stores.
  */
 export class RateLimiterWeir extends RateLimiterRedis {
   readonly #client: StoreClient
@@ -112,6 +112,11 @@ export class RateLimiterWeir extends RateLimiterRedis {
     return points < 0
       ? this.#counts.subtract(`${key}`, -points)
       : this.#counts.add(`${key}`, points, ms)
+  }
+
+  /** The wait that a block reports. The base class rounds it down, and a caller would return too early. */
+  protected _getStoredMsDuration(ms: number): number {
+    return Math.ceil(ms / 1_000) * 1_000
   }
 
   protected async _get(key: string | number): Promise<Count | null> {

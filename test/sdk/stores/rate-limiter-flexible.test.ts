@@ -40,6 +40,12 @@ test('another process sees blocks of more lengths than a rule has windows', asyn
   expect(await other.get('ann')).toBeNull()
 })
 
+test('a block of a fraction of seconds is over after the wait that it reports', async () => {
+  const { node, limiter, other } = await start()
+  node.nowMs += (await limiter.block('ann', 1.5)).msBeforeNext
+  expect(await other.consume('ann')).toMatchObject({ consumedPoints: 1 })
+})
+
 test('a block of 0 seconds lasts until the key is deleted', async () => {
   const { node, limiter, other } = await start()
   await limiter.block('ann', 0)

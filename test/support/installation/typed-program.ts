@@ -1,5 +1,5 @@
 /** Versions of TypeScript that compile programs with Weir, by their names in a project. */
-export const COMPILERS = { oldest: 'typescript@5.4', newest: 'typescript@latest' }
+export const COMPILERS = { oldest: 'typescript@5.7', newest: 'typescript@latest' }
 
 /** File names, and the flags of the compiler. */
 export const KINDS_OF_MODULE = [
