@@ -1,3 +1,4 @@
+import { CLOCK_AHEAD_MS_MAX } from '../../cluster/membership/clock-offsets.ts'
 import { Placement } from '../../cluster/ring/placement.ts'
 import { FORWARD_ATTEMPTS_MAX, FORWARD_STALE_MS } from '../../cluster/routing/resource-limits.ts'
 import { GOSSIP_INTERVAL_MS, GOSSIP_JITTER, TICK_MS } from '../../cluster/timing.ts'
@@ -87,6 +88,10 @@ import { type FaultWindow, faultWindowsOf, overlaps } from './fault-windows.ts'
  *   decider may start a new one. In addition B once, because a window of the ideal meter may contain
  *   parts of two node windows from then on.
  *
+ * A decider whose wall clock is set wrong takes the time of the others, and its own again after a correction.
+ * A jump forward by j refills min(B, R·j), and frees up to B of a sliding window. j is at most the difference that
+ * the clocks had before, whatever the size of the step.
+ *
  * A change of the key's limits costs nothing, because what was used stays used. Only leased tokens may
  * be spent later than nodes assume, so they drain for the time of a lease. And holders of allotments admit
  * by the former limits for half a round trip. Each fault costs what it costs
@@ -164,6 +169,9 @@ function allowancesOf(
   const tokensBeforeSteps = highest(clockTokens, { ...experiment, faults: [] })
   // A clock that was stepped stays wrong.
   const stepsMs = experiment.faults.flatMap(({ type, atMs }) => (type === 'clock-step' ? atMs : []))
+  const ofJumps = timeJumpsOf(experiment, windows, order).map(({ fromMs, byMs }) => {
+    return { ...ALWAYS, fromMs, tokens: highest((cost) => cost.jumpTokens(byMs)) }
+  })
   const lateGrantTokens = policies.length > 1 ? highest((cost) => cost.lateGrantTokens) : 0
   // The owner admits other checks by its own allotment, and beside it up to the burst.
   const quotaTokens = hasQuotas(experiment, rule.name)
@@ -194,8 +202,41 @@ function allowancesOf(
       stepsMs,
       highest((cost) => cost.windowPhaseTokens),
     ),
+    ...ofJumps,
     { ...ALWAYS, tokens: tokensBeforeSteps + lateGrantTokens + quotaTokens },
   ]
+}
+
+/**
+ * How far the time of a key's decider may jump forward after each step of its wall clock. A node that is
+ * outvoted takes the median, which is at most the foremost clock. After a correction, it returns from at
+ * least the hindmost clock to its own.
+ */
+function timeJumpsOf(
+  experiment: Experiment,
+  windows: readonly FaultWindow[],
+  order: readonly NodeId[],
+): { readonly fromMs: number; readonly byMs: number }[] {
+  const nodes = nodesOf(experiment)
+  const offsetsMs = nodes.map((_, index) => experiment.clockOffsetsMs?.[index] ?? 0)
+  const stepsMs = new Map<NodeId, number>()
+  return experiment.faults.flatMap((fault) => {
+    if (fault.type !== 'clock-step') return []
+    const { node, atMs } = fault
+    const ownMs = offsetsMs[nodes.indexOf(node)] as number
+    const isWrong = () => {
+      const wallMs = ownMs + (stepsMs.get(node) ?? 0)
+      return offsetsMs.some((offsetMs) => Math.abs(wallMs - offsetMs) > CLOCK_AHEAD_MS_MAX)
+    }
+    const wasWrong = isWrong()
+    stepsMs.set(node, (stepsMs.get(node) ?? 0) + fault.byMs)
+    const before = order.slice(0, order.indexOf(node))
+    const mayDecide =
+      before.length === 0 || windows.some((one) => one.nodes.some((id) => before.includes(id)))
+    if (!mayDecide || wasWrong === isWrong()) return []
+    const byMs = wasWrong ? ownMs - Math.min(...offsetsMs) : Math.max(...offsetsMs) - ownMs
+    return { fromMs: atMs, byMs }
+  })
 }
 
 /** A killed node loses its cap of a key, or twice the `overshoot` if it owns the key. */
@@ -355,6 +396,12 @@ class FaultCost {
   /** The cost of first-hit windows after a fault has made deciders open them at different times. */
   get windowPhaseTokens(): number {
     return opensOnFirstHit(this.#policy) ? this.#policy.burst : 0
+  }
+
+  /** What a jump of the decider's time frees early. Fixed windows have allowances of their own. */
+  jumpTokens(byMs: number): number {
+    if (isDraining(this.#policy)) return Math.min(this.#burst, this.#perMs * byMs)
+    return isSliding(this.#policy) && byMs > 0 ? this.#burst : 0
   }
 
   /** Other nodes may decide although all nodes are alive, because the owner answers too late. */

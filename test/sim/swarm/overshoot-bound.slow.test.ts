@@ -13,6 +13,7 @@ import { runWithBound } from '../../../sim/swarm/run-with-bound.ts'
 import type { Algorithm, Rule } from '../../../src/core/limiter/policy.ts'
 import { ALIGNED, FIRST_HIT, SLIDING } from '../../support/core/policies.ts'
 
+const HOUR_MS = 3_600_000
 const rule = demoRule('share')
 const place = { seed: 3, nodes: 5 }
 const [owner, second, third, fourth] = preferenceListOf(place, rule, 'hot') as [
@@ -42,6 +43,15 @@ function split(healMs: number): Fault[] {
 }
 
 const killed: Fault[] = [{ atMs: 5_000, type: 'kill', node: owner }]
+
+function clockStep(node: NodeId, byMs: number, atMs = 2_000): Fault {
+  return { atMs, type: 'clock-step', node, byMs }
+}
+
+/** The clock of the owner is ahead of all others by this time. */
+function ownerAhead(byMs: number): Partial<Experiment> {
+  return { clockOffsetsMs: nodesOf(place).map((node) => (node === owner ? byMs : 0)) }
+}
 
 /** R = B = 100. */
 function bound(faults: readonly Fault[], more: Partial<Experiment> = {}): number {
@@ -87,6 +97,19 @@ describe('the bound of an experiment', () => {
 
   test('adds the difference of clocks for each change of the decider', () => {
     expect(bound(killed, { clockOffsetsMs: [100, -100, 0, 0, 0] })).toBe(120)
+  })
+
+  test('adds what the time of a decider skips when its clock is outvoted or corrected', () => {
+    const wrong = [clockStep(owner, HOUR_MS)]
+    expect(bound(wrong, ownerAhead(-100))).toBe(10)
+    expect(bound(wrong, ownerAhead(100))).toBe(0)
+    expect(bound([...wrong, clockStep(owner, -HOUR_MS, 9_000)], ownerAhead(100))).toBe(10)
+  })
+
+  test('adds nothing for a step of equal clocks, a small step, or that of a node that never decides', () => {
+    expect(bound([clockStep(owner, HOUR_MS)])).toBe(0)
+    expect(bound([clockStep(owner, 150)], ownerAhead(-100))).toBe(0)
+    expect(bound([clockStep(fourth, HOUR_MS)], ownerAhead(100))).toBe(0)
   })
 
   test('adds R·Δ for a pause, with a larger Δ if gossip is lost', () => {
@@ -158,6 +181,24 @@ describe('the bound of a window', () => {
 })
 
 describe('a run with its bound', () => {
+  // A node that is ahead runs slower while it is outvoted. It jumps ten seconds after the correction.
+  test.each([
+    ['is outvoted', -200, 0, [clockStep(owner, HOUR_MS)]],
+    [
+      'is corrected',
+      200,
+      16_000,
+      [clockStep(owner, HOUR_MS, 0), clockStep(owner, -HOUR_MS, 9_000)],
+    ],
+  ])('uses most of the allowance if the clock of the owner %s', (_, aheadMs, fromMs, faults) => {
+    const safetyMs = fromMs + 5_000
+    const more = { ...ownerAhead(aheadMs), safetyMs, workload: [steady(300, fromMs, safetyMs)] }
+    const { result, tightest } = runWithBound(experiment(faults, more), [])
+    expect(result.violations).toEqual([])
+    expect(tightest.bound).toBe(20)
+    expect(tightest.overshoot).toBeGreaterThan(10)
+  })
+
   test('reports an overshoot above the bound', () => {
     const faults: Fault[] = [{ atMs: 4_000, type: 'kill', node: owner }]
     expect(runWithBound(experiment(faults, { safetyMs: 6_000 }), []).result.violations).toEqual([])
