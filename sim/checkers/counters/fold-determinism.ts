@@ -30,7 +30,8 @@ export const foldDeterminism: Oracle = {
 }
 
 /** Equal texts for equal counts under equal limits. */
-function stateText({ limit, limitIndex, oldestSlice, counts: actorCounts, owed }: HeldKey): string {
+function stateText({ limit, limitIndex, folded }: HeldKey): string {
+  const { oldestSlice, counts: actorCounts, owed } = folded
   const { tokenUnits, drainPerMs, capacityUnits, sliceMs, slices, sinceMs = 0 } = limit
   // Slices of a time when other limits may have applied, as far as the node knows.
   const former = Math.max(0, Math.min(slices, Math.floor(sinceMs / sliceMs) - oldestSlice + 1))

@@ -38,7 +38,7 @@ interface TakenTokens {
  */
 export function heldEvents(key: ReferenceKey, held: HeldKey): HeldEvents | undefined {
   if (heldEventsCache.has(held)) return heldEventsCache.get(held)
-  const events = findEvents(key, held)
+  const events = findEvents(key, { ...held, ...held.folded })
   heldEventsCache.set(held, events)
   return events
 }

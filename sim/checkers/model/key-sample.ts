@@ -12,7 +12,7 @@ import { limitsOfKey } from '../../../src/core/limiter/tables/key-limits.ts'
 import { limitsName } from '../../../src/core/limiter/tables/limits-name.ts'
 import { sharedTableName } from '../../../src/core/limiter/tables/shared-table.ts'
 import type { Simulation } from '../../engine/simulation.ts'
-import type { Meter } from './meter.ts'
+import { isDraining, type Meter } from './meter.ts'
 import type { ReferenceKey, ReferenceModel } from './reference-model.ts'
 
 /**
@@ -50,6 +50,11 @@ export interface HeldKey extends TableCounts {
   readonly roles: readonly string[]
   /** The time of the sample, by the node's clock. */
   readonly nowMs: number
+  /**
+   * The counts that the fold reads. Counts that are ahead move the horizon of a bucket, but a window
+   * still reads the older slices of the other actors. So it can have more slices than a ring.
+   */
+  readonly folded: TableCounts
   /** What the key has used under other limits. */
   readonly elsewhere: readonly TableCounts[]
   /** The level computed from the counts, in tokens. Undefined if the node does not know the key. */
@@ -172,7 +177,7 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
     return tableCounts(limiter, key, other, remembered.indexOf(Math.max(...remembered)), nowMs)
   })
   const { roles = [] } = row === NO_ROW ? store : store.ofKey(row)
-  return key.policies.map((_, limitIndex) => {
+  return key.policies.map((policy, limitIndex) => {
     const limit = store.limits[limitIndex] as Limit
     const counters = store.counters[limitIndex] as SlicedCounters
     const levelAt = (atMs: number) => {
@@ -184,6 +189,12 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       return row === NO_ROW ? undefined : units / limit.tokenUnits
     }
     const mayHaveEvicted = table.highWaterRow >= table.rowsMax
+    const live = tableCounts(limiter, key, { store, row }, limitIndex, nowMs)
+    const firstSlice = oldestLive(limit, sliceAt(limit, nowMs))
+    const folded =
+      isDraining(policy) || firstSlice === live.oldestSlice
+        ? live
+        : tableCounts(limiter, key, { store, row }, limitIndex, nowMs, firstSlice)
     return {
       node,
       limit,
@@ -191,7 +202,8 @@ function heldBy(node: NodeId, limiter: Limiter, key: ReferenceKey, nowMs: number
       tableLimits: store.limits,
       roles: roles.map(({ kind, rank }, at) => `${store.limits[at]?.sliceMs} ${kind} ${rank}`),
       nowMs,
-      ...tableCounts(limiter, key, { store, row }, limitIndex, nowMs),
+      ...live,
+      folded,
       elsewhere,
       levelAt,
       mayHaveEvicted,
@@ -214,12 +226,14 @@ function tableCounts(
   { store, row }: TableRow,
   limitIndex: number,
   nowMs: number,
+  firstSlice?: number,
 ): TableCounts {
   const limit = store.limits[limitIndex] as Limit
   const counters = store.counters[limitIndex] as SlicedCounters
   const rows = countedRows(store, row)
   const newestSlice = newestHeldSlice(counters, rows, sliceAt(limit, nowMs))
-  const oldestSlice = oldestLive(limit, newestSlice)
+  const oldestSlice = firstSlice ?? oldestLive(limit, newestSlice)
+  const slices = newestSlice - oldestSlice + 1
   const counts: HeldCounts[] = []
   for (const at of rows) {
     const actor = limiter.actors.get(store.table.actor(at))
@@ -227,14 +241,14 @@ function tableCounts(
     const writer = { node, incarnation, credit: actor.credit } as Actor
     // A process counts large penalties under several actors.
     const known = countsOfActor(counts, writer)
-    const tokens = (known?.tokens as number[] | undefined) ?? new Array<number>(limit.slices)
-    for (let age = 0; age < limit.slices; age++) {
+    const tokens = (known?.tokens as number[] | undefined) ?? new Array<number>(slices)
+    for (let age = 0; age < slices; age++) {
       tokens[age] = (tokens[age] ?? 0) + counters.count(at, oldestSlice + age)
     }
     if (known === undefined) counts.push({ ...writer, tokens })
   }
   const debts = row === NO_ROW ? undefined : store.rows(row).debts
-  const owed = Array.from({ length: debts === undefined ? 0 : limit.slices }, (_, age) => {
+  const owed = Array.from({ length: debts === undefined ? 0 : slices }, (_, age) => {
     const sum = (rings: readonly number[] = []) => counters.sum(rings, oldestSlice + age)
     return Math.max(0, sum(debts?.taken) - sum(debts?.returned))
   })
