@@ -70,6 +70,12 @@ test.each(
 )
 
 if (runsAllCases()) {
+  test('a new pod gets no check before the end of the long turn in which it becomes active', () => {
+    const { steps, violations } = playDay(201_161_693, 6, 0, scarcityOf(201_161_693))
+    expect(steps.join('; ')).toContain('start 6; kill n2,n5; out to 7')
+    expect(violations).toEqual([])
+  }, 120_000)
+
   test('checks do not wait for the hand-overs and repairs of large tables', () => {
     expect(playLargeTables(1)).toEqual([])
   }, 240_000)

@@ -147,13 +147,19 @@ export class Fleet {
       processor.charge(WORK_MS.start)
       this.#load(processor, () => joining.add(this.#start(processor, seeds)))
     }
+    const onReady = (id: NodeId) => {
+      this.ready.push(id)
+      left -= 1
+    }
     this.#runUntil(READY_MS_MAX, () => {
       for (const id of joining) {
-        const { membership, isTakingOver } = this.world.host(id).node.replica
+        const host = this.world.host(id)
+        const { membership, isTakingOver } = host.node.replica
         if (membership.self.state !== 'active' || isTakingOver) continue
         joining.delete(id)
-        this.ready.push(id)
-        left -= 1
+        // A busy node already has the state of the end of its turn. A probe cannot read that earlier.
+        if (host.isPaused) host.runInput(() => onReady(id))
+        else onReady(id)
       }
       return left === 0
     })

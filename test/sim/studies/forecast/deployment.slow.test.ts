@@ -22,3 +22,17 @@ test('24 pods on two cores stay calm, also while they are replaced', () => {
 test('pods with too little processor time for their checks fail them', () => {
   expect(fleetOf(3, { podCores: 0.02 }).measure(() => undefined, 5_000).failed).toBeGreaterThan(0.5)
 })
+
+test('a new pod is not ready before the end of the turn in which it becomes active', () => {
+  const fleet = fleetOf(3, { podCores: 0.1 })
+  const wereReady: boolean[] = []
+  fleet.world.addObserver({
+    // A node reports its events when its turn ends.
+    onEvent(node, event) {
+      if (event.type === 'member' && event.id === node && event.state === 'active')
+        wereReady.push(fleet.ready.includes(node))
+    },
+  })
+  fleet.add(4)
+  expect(wereReady).toEqual([false, false, false, false])
+})
