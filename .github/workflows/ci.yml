@@ -17,7 +17,7 @@ jobs:
   test:
     runs-on: ubuntu-latest
     # A new machine first builds the earlier releases.
-    timeout-minutes: 60
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v6
         with:
