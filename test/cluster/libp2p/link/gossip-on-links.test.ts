@@ -123,14 +123,15 @@ test('a peer that does not offer it gets gossip on the stream of libp2p', async 
 test('announcements use the links, and bring a message that the mesh has lost', async () => {
   const { nodes, recorders } = await startSix()
   const [author] = nodes as [Libp2pTransport]
-  vi.restoreAllMocks()
-  const { sendGossip } = Links.prototype
+  const { send } = PeerSocket.prototype
   let announcements = 0
-  // Only the stream of libp2p still carries messages, and only a request puts one there. That also holds
-  // for a pair that has no socket yet.
-  vi.spyOn(Links.prototype, 'sendGossip').mockImplementation(function (this: Links, ...args) {
-    if (contains(args[1], 'ihave') && sendGossip.apply(this, args)) announcements += 1
-    return true
+  // A peer that has no connection for gossipsub yet would get the broadcast directly.
+  vi.spyOn(Links.prototype, 'peersWithoutGossip').mockReturnValue([])
+  // Only the stream of libp2p still carries messages, and only a request puts one there.
+  vi.spyOn(PeerSocket.prototype, 'send').mockImplementation(function (this: PeerSocket, ...args) {
+    if (!contains(args[0], 'ihave')) return true
+    announcements += 1
+    return send.apply(this, args)
   })
   await until('a peer has requested a message', () => {
     author.broadcast(new TextEncoder().encode('lost'))
