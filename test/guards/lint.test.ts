@@ -86,6 +86,7 @@ const manners: readonly (readonly [rule: string, path: string, source: string])[
     'async function f(): Promise<boolean> {\n  return true\n}\nexport function g() {\n  if (f()) g()\n}',
   ],
   [plugin, 'src/cli/inline-type.ts', "export type T = import('../index.ts').Options"],
+  [plugin, 'src/cli/literal-spread.ts', 'export const both = { ...{ a: 1 }, b: 2 }'],
   [plugin, 'src/cli/raw-output.ts', "process.stdout.write('x')"],
   [plugin, 'src/cli/raw-error.ts', "const { stderr } = process\nstderr.write('x')"],
   [plugin, 'src/protocols/http/raw-log.ts', "console.log('x')"],
