@@ -1,4 +1,5 @@
-import { enableCompileCache, flushCompileCache } from 'node:module'
+// Named imports would fail on a runtime that lacks them, before it is told that it is not supported.
+import nodeModule from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { isSea } from '../base/runtime.ts'
 
@@ -20,6 +21,6 @@ export function keepCompiledCode(isNode: boolean): void {
   // The cache is next to the program, so it is as well protected as the program. In a folder for
   // temporary files, other users could replace the code.
   const folder = new URL(`../cache/${isNode ? 'node' : 'commands'}`, import.meta.url)
-  if (!isSea()) enableCompileCache(fileURLToPath(folder))
-  setTimeout(flushCompileCache, STORE_AFTER_MS).unref()
+  if (!isSea()) nodeModule.enableCompileCache?.(fileURLToPath(folder))
+  setTimeout(() => nodeModule.flushCompileCache?.(), STORE_AFTER_MS).unref()
 }
