@@ -1,5 +1,6 @@
 import type { NodeOptions } from './node-options.ts'
 import { startNode } from './start-node.ts'
+import { toWeirNode } from './to-weir-node.ts'
 import type { WeirNode } from './weir-node.ts'
 
 // Applications compile the types of all that this file exports. So `startNode`, whose types reach
@@ -11,6 +12,11 @@ import type { WeirNode } from './weir-node.ts'
  * @throws RulesError if the rules are invalid. Error if an option is unknown or missing, or if an
  * address, a key file or an identity cannot be used. Nothing is left running then.
  */
-export function createNode(options: NodeOptions): Promise<WeirNode> {
-  return startNode(options, (node) => options.beforeJoin?.(node))
+export async function createNode(options: NodeOptions): Promise<WeirNode> {
+  let node: WeirNode | undefined
+  await startNode(options, (runs) => {
+    node = toWeirNode(runs)
+    return options.beforeJoin?.(node)
+  })
+  return node as WeirNode
 }

@@ -26,8 +26,7 @@ import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-co
 import { continueWithCounts, inheritLimits } from './inheritance.ts'
 import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
-import { type NodeWithBook, toWeirNode } from './to-weir-node.ts'
-import type { WeirNode } from './weir-node.ts'
+import type { NodeSettings } from './node-settings.ts'
 
 const loneNodeWarning = new LoneNodeWarning()
 const HAND_OVER_INCOMPLETE =
@@ -41,15 +40,12 @@ export interface OwnProcess {
   readonly mayLackKey?: boolean
 }
 
-/** `createNode` for `weir serve`, which has more kinds of listeners than the library. */
+/** Puts a node together. It looks for other nodes only after `beforeJoin`, so they do not notice if that fails. */
 export async function startNode(
-  options: NodeOptions,
-  beforeJoin: (
-    node: NodeWithBook,
-    listeners: Pick<NodeRuns, 'listen' | 'current'>,
-  ) => void | Promise<void>,
+  options: NodeSettings,
+  beforeJoin?: (runs: NodeRuns) => void | Promise<void>,
   ownProcess?: OwnProcess,
-): Promise<WeirNode> {
+): Promise<NodeRuns> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   assertNodeOptions(options)
@@ -58,16 +54,15 @@ export async function startNode(
     openNetwork(options.cluster, log, ownProcess?.mayLackKey, await readStoredHashes(options)),
   )
   const runs = new NodeRuns(first, log)
-  const node = toWeirNode(runs)
   try {
-    await beforeJoin(node, runs)
+    await beforeJoin?.(runs)
   } catch (error) {
-    await node.close()
+    await runs.close()
     throw error
   }
   loneNodeWarning.examine(options)
   runs.start()
-  return node
+  return runs
 }
 
 type RunOptions = NodeOptions & {

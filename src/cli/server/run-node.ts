@@ -9,6 +9,7 @@ import type { NodeOptions } from '../../compose/node-options.ts'
 import { NODE_OPTIONS } from '../../compose/node-options.ts'
 import type { NodeRuns } from '../../compose/node-runs.ts'
 import { startNode } from '../../compose/start-node.ts'
+import { toWeirNode } from '../../compose/to-weir-node.ts'
 import type { WeirNode } from '../../compose/weir-node.ts'
 import { isConfigServerUrl } from '../../protocols/envoy/config-stream/config-server.ts'
 import { assertThrottleRule } from '../../protocols/redis/commands/throttle-rule.ts'
@@ -102,9 +103,10 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
     let admin = ''
     let addresses: Addresses | undefined
     let listeners: Listeners | undefined
-    node = await startNode(
+    const runs = await startNode(
       { ...nodeOptions(options, log), lostLogLines },
-      async (starting, own) => {
+      async (own) => {
+        const starting = toWeirNode(own)
         listeners = own
         if (options.rls !== null) await warmUpEnvoy(log)
         await attempt?.freeAddresses()
@@ -118,6 +120,7 @@ async function startOrFail(options: ServerOptions, context: ServeContext): Promi
       },
       { isWaitOver: startWait.isOver, mayLackKey: attempt !== undefined },
     )
+    node = toWeirNode(runs)
     void stop.then(lock?.planStop)
     addresses ??= (await hasSearchedPeers(listeners as Listeners, context))
       ? await listenForClients(listeners as Listeners, options)

@@ -1,0 +1,4 @@
+import type { NodeOptions } from './node-options.ts'
+
+/** What a node is put together from. */
+export type NodeSettings = NodeOptions
