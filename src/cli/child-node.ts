@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { flagName, formatOption } from '../base/options/option-text.ts'
 import { isSea } from '../base/runtime.ts'
 import { CommandError, EXIT_CODES } from '../base/terminal/exit-code.ts'
-import type { ServerOptions } from './server/options.ts'
+import type { ServerOptions } from '../compose/options/option-table.ts'
 import type { ServeAnnouncement } from './server/serve-context.ts'
 import { DRAIN_MESSAGE, STOP_MESSAGE } from './server/stop-signal.ts'
 

@@ -83,7 +83,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
 export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   serve: {
     description: 'run one node',
-    // The options of a node follow. See `server/options.ts`.
+    // The options of a node follow. See `compose/options/option-table.ts`.
     options: [
       new Option('--config <file>', 'YAML file with these options (WEIR_CONFIG)'),
       new Option('--json', 'print the addresses of the node as one line of JSON'),

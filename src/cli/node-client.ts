@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { ConnectionOptions } from 'node:tls'
 import { Agent, request } from 'undici'
+import { expandHome } from '../base/expand-home.ts'
 import { parseTokens } from '../base/options/bearer-token.ts'
 import { CommandError } from '../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../base/terminal/output.ts'
@@ -10,7 +11,6 @@ import { readTokens } from '../protocols/server/auth/token-file.ts'
 import { PRIORITY_HEADER, type Priority } from '../rules/priority.ts'
 import { isObject, type ResponseHeaders } from '../sdk/client/answer.ts'
 import { ENDPOINT_FORMAT, type Endpoint, parseEndpoint } from '../sdk/client/http/endpoint.ts'
-import { expandHome } from './expand-home.ts'
 
 /** A request to one of a node's servers. */
 export interface NodeRequest {

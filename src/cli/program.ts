@@ -101,7 +101,9 @@ function suggestOption(command: Command, unknown: string, suggestion: string): v
 
 /** Their parsers need the network libraries, so the other commands do not load them. */
 async function addServerOptions(program: Command): Promise<void> {
-  const { OPTION_NAMES, OPTIONS, describeDefault } = await import('./server/options.ts')
+  const { OPTION_NAMES, OPTIONS, describeDefault } = await import(
+    '../compose/options/option-table.ts'
+  )
   const serve = program.commands.find((command) => command.name() === 'serve')
   for (const name of OPTION_NAMES) {
     const { placeholder, summary, preset } = OPTIONS[name]

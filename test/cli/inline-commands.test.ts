@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { flagName } from '../../src/base/options/option-text.ts'
 import { COMMANDS } from '../../src/cli/command-table.ts'
-import { OPTION_NAMES } from '../../src/cli/server/options.ts'
+import { OPTION_NAMES } from '../../src/compose/options/option-table.ts'
 import { filesUnder } from '../guards/repository-files.ts'
 import { inlineCodeOf } from '../support/manual/page-examples.ts'
 

@@ -6,7 +6,7 @@ import { NONE } from '../../src/base/options/option-text.ts'
 import { EXIT_CODES } from '../../src/base/terminal/exit-code.ts'
 import { COMMAND_NOTES } from '../../src/cli/command-notes.ts'
 import { COMMANDS } from '../../src/cli/command-table.ts'
-import { describeDefault, OPTION_NAMES } from '../../src/cli/server/options.ts'
+import { describeDefault, OPTION_NAMES } from '../../src/compose/options/option-table.ts'
 import { UNIT_MS } from '../../src/rules/values/duration.ts'
 
 const UPDATE = 'The table is out of date. Run `npm run surface`.'

@@ -32,7 +32,7 @@ const names = nodes.map(([name]) => name)
 /** What a node needs besides its tables: itself, its heap under load, and the health check. */
 const PROCESS_BYTES = 256 * 1024 ** 2
 
-/** The formula for `keysMax` in src/cli/server/options.ts. */
+/** The formula for `keysMax` in src/compose/options/option-table.ts. */
 function tableBytes(keysMax: number): number {
   const rowBytes = parseRules(readRepositoryFile(RULES_FILE), RULES_FILE).coreRules.flatMap(
     ({ limits }) => [

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
+import { expandHome } from '../../base/expand-home.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { expandHome } from '../expand-home.ts'
 
 const KEY_BYTES = 32
 

@@ -3,6 +3,9 @@ import { type Logger, pino, stdTimeFunctions } from 'pino'
 import { type PrintableError, renderError } from '../../base/documents/diagnostic.ts'
 import { CommandError, EXIT_CODES, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
+import { DATA_DIR_CHOICE } from '../../compose/life-cycle/data-dir.ts'
+import { StartWait } from '../../compose/life-cycle/start-wait.ts'
+import type { ServerOptions } from '../../compose/options/option-table.ts'
 import { REPORT_CONNECTIONS, reportOwnConnections } from '../dev/own-connections.ts'
 import {
   type Configuration,
@@ -10,15 +13,12 @@ import {
   type OptionSources,
   OptionsError,
 } from '../server/configuration.ts'
-import { DATA_DIR_CHOICE } from '../server/data-dir.ts'
 import { defaultDataDir } from '../server/default-data-dir.ts'
 import { LogDestination } from '../server/log-destination.ts'
-import type { ServerOptions } from '../server/options.ts'
 import type { ServeContext, StartAttempt } from '../server/serve-context.ts'
 import { reportStarted, reportStartedInTime, reportStopping } from '../server/service-manager.ts'
 import { repeatStart } from '../server/start-attempts.ts'
 import { lowerPriority } from '../server/start-priority.ts'
-import { StartWait } from '../server/start-wait.ts'
 import {
   JOINED_MESSAGE,
   waitForDrainMessage,

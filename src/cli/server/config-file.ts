@@ -7,8 +7,8 @@ import {
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { locateError } from '../../base/documents/yaml-document.ts'
 import { readYamlFileSync } from '../../base/documents/yaml-file.ts'
-import { parseBoolean } from './option-parsers.ts'
-import { OPTION_NAMES, OPTIONS, type OptionName } from './options.ts'
+import { parseBoolean } from '../../compose/options/option-parsers.ts'
+import { OPTION_NAMES, OPTIONS, type OptionName } from '../../compose/options/option-table.ts'
 
 /** The text of an option, and its place in error messages. */
 export interface RawOption {

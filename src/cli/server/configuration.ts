@@ -4,20 +4,20 @@ import {
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
+import { expandHome } from '../../base/expand-home.ts'
 import { flagName, NONE, plainValue, variableName } from '../../base/options/option-text.ts'
-import { lacksCredentials } from '../../protocols/server/auth/listener-access.ts'
-import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
-import { expandHome } from '../expand-home.ts'
-import { sharedAddresses, workerConflicts } from '../workers/worker-options.ts'
-import { type RawOption, readConfigFile } from './config-file.ts'
-import { OptionError } from './option-parsers.ts'
+import { OptionError } from '../../compose/options/option-parsers.ts'
 import {
   OPTION_NAMES,
   OPTIONS,
   type OptionName,
   type ServerOptions,
   tlsFilesOf,
-} from './options.ts'
+} from '../../compose/options/option-table.ts'
+import { lacksCredentials } from '../../protocols/server/auth/listener-access.ts'
+import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
+import { sharedAddresses, workerConflicts } from '../workers/worker-options.ts'
+import { type RawOption, readConfigFile } from './config-file.ts'
 
 /**
  * The sources of options, in order of precedence. The `config` file and the defaults come after

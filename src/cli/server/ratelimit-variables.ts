@@ -1,9 +1,9 @@
 import { join } from 'node:path'
+import { expandHome } from '../../base/expand-home.ts'
 import { NONE, plainValue, variableName } from '../../base/options/option-text.ts'
 import { readFlag } from '../../protocols/envoy/setting-values.ts'
 import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
-import { expandHome } from '../expand-home.ts'
 import { readConfigFile } from './config-file.ts'
 
 /** Kubernetes still sends calls for some seconds after a pod was asked to end. */

@@ -5,9 +5,22 @@ import type { Logger } from 'pino'
 import type { OptionSpec } from '../../base/options/assert-options.ts'
 import { CLUSTER_OPTIONS } from '../../base/options/cluster-options.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import { openDataDir } from '../../compose/life-cycle/data-dir.ts'
+import type { DataLock } from '../../compose/life-cycle/data-lock.ts'
+import { versionsOf, watchRules } from '../../compose/life-cycle/rules-watcher.ts'
+import {
+  errorChainText,
+  isProgrammingError,
+  withOptionName,
+} from '../../compose/life-cycle/start-error.ts'
 import type { NodeOptions } from '../../compose/node-options.ts'
 import { NODE_OPTIONS } from '../../compose/node-options.ts'
 import type { NodeRuns } from '../../compose/node-runs.ts'
+import {
+  type OptionName,
+  type ServerOptions,
+  tlsFilesOf,
+} from '../../compose/options/option-table.ts'
 import { startNode } from '../../compose/start-node.ts'
 import { toWeirNode } from '../../compose/to-weir-node.ts'
 import type { WeirNode } from '../../compose/weir-node.ts'
@@ -15,17 +28,12 @@ import { isConfigServerUrl } from '../../protocols/envoy/config-stream/config-se
 import { assertThrottleRule } from '../../protocols/redis/commands/throttle-rule.ts'
 import { includesAddress } from '../../protocols/server/listen-address.ts'
 import { isTracingConfigured } from '../../telemetry/tracing/collector.ts'
-import { openDataDir } from './data-dir.ts'
-import type { DataLock } from './data-lock.ts'
 import { releaseSignal } from './early-signals.ts'
-import { type OptionName, type ServerOptions, tlsFilesOf } from './options.ts'
-import { versionsOf, watchRules } from './rules-watcher.ts'
 import {
   NODE_CLOSE_TIMEOUT_MS,
   type ServeAnnouncement,
   type ServeContext,
 } from './serve-context.ts'
-import { errorChainText, isProgrammingError, withOptionName } from './start-error.ts'
 
 const IDENTITY_FILE = 'identity.key'
 const SNAPSHOT_FILE = 'slow-limits.snapshot'

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { StartWait } from './start-wait.ts'
+import type { StartWait } from '../../compose/life-cycle/start-wait.ts'
 
 /** Printed by `weir serve --json` when the node listens. Ports are the actual ones. */
 export interface ServeAnnouncement {

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
+import type { ServerOptions } from '../../compose/options/option-table.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
-import type { ServerOptions } from './options.ts'
 import { NODE_CLOSE_TIMEOUT_MS, WORKER_LEAVE_TIMEOUT_MS } from './serve-context.ts'
 
 /**

@@ -1,12 +1,12 @@
 import cluster from 'node:cluster'
 import { setTimeout as after } from 'node:timers/promises'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import { type ServerOptions, tlsFilesOf } from '../../compose/options/option-table.ts'
 import type { TlsListener } from '../../protocols/server/auth/certificate.ts'
 import type { StandIn, StandInAddress } from '../../protocols/stand-in.ts'
 import { RulesError } from '../../rules/loading/rules-error.ts'
 import type { StartProblem } from '../../telemetry/metrics/start-metrics.ts'
 import { OptionsError } from './configuration.ts'
-import { type ServerOptions, tlsFilesOf } from './options.ts'
 import type { ServeContext, StartAttempt } from './serve-context.ts'
 
 const RETRY_MS = 3_000

@@ -3,10 +3,11 @@ import { setTimeout as after } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { flagName } from '../../base/options/option-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import { errorChainText, withOptionName } from '../../compose/life-cycle/start-error.ts'
+import type { ServerOptions } from '../../compose/options/option-table.ts'
 import { prepareAddress } from '../../protocols/server/listen-address.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
 import { releaseSignal } from '../server/early-signals.ts'
-import type { ServerOptions } from '../server/options.ts'
 import {
   NODE_CLOSE_TIMEOUT_MS,
   type ServeAnnouncement,
@@ -14,7 +15,6 @@ import {
   WORKER_LEAVE_TIMEOUT_MS,
   type WorkersAnnouncement,
 } from '../server/serve-context.ts'
-import { errorChainText, withOptionName } from '../server/start-error.ts'
 import { Worker } from './worker.ts'
 import { createWorkerOptions, sharedAddresses } from './worker-options.ts'
 

@@ -9,9 +9,9 @@ import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
 import { NODE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { PrintableError } from '../../base/documents/diagnostic.ts'
 import { flagName } from '../../base/options/option-text.ts'
+import type { OptionName, ServerOptions } from '../../compose/options/option-table.ts'
 import type { DataListener } from '../../protocols/server/auth/listener-access.ts'
 import { parseListenAddress } from '../../protocols/server/listen-address.ts'
-import type { OptionName, ServerOptions } from '../server/options.ts'
 
 // The options of each worker. All workers share the addresses for clients. Every other address and
 // folder belongs to one worker.

@@ -1,5 +1,5 @@
+import type { ServerOptions } from '../../compose/options/option-table.ts'
 import { type ChildNode, type EnvironmentVariables, forkWorkerNode } from '../child-node.ts'
-import type { ServerOptions } from '../server/options.ts'
 import type { ServeAnnouncement } from '../server/serve-context.ts'
 import { JOINED_MESSAGE } from '../server/stop-signal.ts'
 import { localSeed } from './worker-options.ts'

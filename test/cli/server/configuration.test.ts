@@ -7,8 +7,8 @@ import {
   type OptionSources,
   OptionsError,
 } from '../../../src/cli/server/configuration.ts'
-import { OPTION_NAMES, OPTIONS } from '../../../src/cli/server/options.ts'
 import { translateVariables } from '../../../src/cli/server/ratelimit-variables.ts'
+import { OPTION_NAMES, OPTIONS } from '../../../src/compose/options/option-table.ts'
 import { KEYS_MAX } from '../../../src/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 

@@ -2,8 +2,8 @@ import { linkSync, mkdirSync, readdirSync, utimesSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { type DataLock, lockDataDir } from '../../../src/cli/server/data-lock.ts'
 import { defaultDataDir } from '../../../src/cli/server/default-data-dir.ts'
+import { type DataLock, lockDataDir } from '../../../src/compose/life-cycle/data-lock.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 describe('the default data directory', () => {

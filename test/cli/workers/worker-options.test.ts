@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { formatOption } from '../../../src/base/options/option-text.ts'
 import { loadConfiguration, OptionsError } from '../../../src/cli/server/configuration.ts'
-import { OPTION_NAMES, type ServerOptions, WORKERS_MAX } from '../../../src/cli/server/options.ts'
 import { restartDelayMs } from '../../../src/cli/workers/worker.ts'
 import { createWorkerOptions, localSeed } from '../../../src/cli/workers/worker-options.ts'
+import {
+  OPTION_NAMES,
+  type ServerOptions,
+  WORKERS_MAX,
+} from '../../../src/compose/options/option-table.ts'
 
 type Flags = Readonly<Record<string, string>>
 

@@ -1,5 +1,5 @@
 import { flagName, variableName } from '../../../src/base/options/option-text.ts'
-import { describeDefault, OPTION_NAMES } from '../../../src/cli/server/options.ts'
+import { describeDefault, OPTION_NAMES } from '../../../src/compose/options/option-table.ts'
 import { reference, weir } from './product.ts'
 
 /** Lists the property, flag, variable and default of each option of a node. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { OPTIONS } from '../../../src/cli/server/options.ts'
+import { OPTIONS } from '../../../src/compose/options/option-table.ts'
 import { createNode } from '../../../src/index.ts'
 import { weir } from './regional-nodes.ts'
 

@@ -6,11 +6,11 @@ import {
   renameFile,
   replaceFileAndKeepOpen,
 } from '../../../base/data-file.ts'
+import { expandHome } from '../../../base/expand-home.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
 import { InvalidBackupError } from '../../../control/backups/backup-error.ts'
 import { type BackupDescription, verifyBackup } from '../../../control/backups/backup-format.ts'
-import { expandHome } from '../../expand-home.ts'
 import type { AdminCommandOptions } from '../../node-client.ts'
 import { streamRequest } from '../../node-stream.ts'
 import {

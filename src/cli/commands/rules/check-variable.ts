@@ -1,8 +1,8 @@
 import type { PrintableError } from '../../../base/documents/diagnostic.ts'
 import { plainValue, variableName } from '../../../base/options/option-text.ts'
+import { OptionError } from '../../../compose/options/option-parsers.ts'
+import { OPTION_NAMES, OPTIONS } from '../../../compose/options/option-table.ts'
 import { unknownVariables } from '../../server/configuration.ts'
-import { OptionError } from '../../server/option-parsers.ts'
-import { OPTION_NAMES, OPTIONS } from '../../server/options.ts'
 import type { VariableOfResource } from './manifests.ts'
 
 /** Checks each variable alone: conflicts between options depend on values that only the pod has. */

@@ -1,9 +1,9 @@
 import { type Mistake, quote } from '../../base/documents/diagnostic.ts'
 import type { DiagnosticCode } from '../../base/documents/diagnostic-code.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
+import { expandHome } from '../../base/expand-home.ts'
 import { NONE } from '../../base/options/option-text.ts'
 import { parseTenantKey } from '../../protocols/server/overload/tenant-key.ts'
-import { expandHome } from '../expand-home.ts'
 
 /** Parses the text of a flag or variable. Throws `OptionError`. */
 export type OptionParser<T> = (text: string) => T

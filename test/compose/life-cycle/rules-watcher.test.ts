@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import pino from 'pino'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { versionsOf, watchRules } from '../../../src/cli/server/rules-watcher.ts'
+import { versionsOf, watchRules } from '../../../src/compose/life-cycle/rules-watcher.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 

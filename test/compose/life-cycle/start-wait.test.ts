@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { StartWait } from '../../../src/cli/server/start-wait.ts'
+import { StartWait } from '../../../src/compose/life-cycle/start-wait.ts'
 
 const DAY_MS = 86_400_000
 

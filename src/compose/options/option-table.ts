@@ -30,7 +30,6 @@ import {
 } from '../../../cluster/wire/resource-limits.ts'
 import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
 import { NONE } from '../../base/options/option-text.ts'
-import { KEY_FORMS } from '../../compose/node-options.ts'
 import {
   isConfigServerUrl,
   NODE_ID,
@@ -40,6 +39,7 @@ import { type CertificateFiles, TLS_LISTENERS } from '../../protocols/server/aut
 import { LOOPBACK_NETWORKS, readNetwork } from '../../protocols/server/auth/trusted-proxies.ts'
 import { parseListenAddress } from '../../protocols/server/listen-address.ts'
 import { HEADER_FAMILIES } from '../../rules/definition.ts'
+import { KEY_FORMS } from '../node-options.ts'
 import {
   identifier,
   listOf,
