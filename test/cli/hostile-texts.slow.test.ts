@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { processTerminal, type TerminalProcess } from '../../src/base/terminal/terminal.ts'
 import { run } from '../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 import { PatientClock } from '../support/patient-clock.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
@@ -39,12 +39,12 @@ const limits = file('limits.ndjson', { rule: HOSTILE, key: HOSTILE, limits: [{ r
 const none = join(folder, HOSTILE)
 
 const clock = new PatientClock()
-let node: WeirNode
+let node: TestNode
 let url: string
 let admin: string
 
 beforeAll(async () => {
-  node = await createNode({ clock, name: 'solo', rules: RULES })
+  node = await startTestNode({ clock, name: 'solo', rules: RULES })
   url = await node.listen('127.0.0.1:0')
   admin = await node.listenAdmin('127.0.0.1:0')
   for (let time = 0; time < 5; time++) await node.check({ rule: 'api', key: HOSTILE })

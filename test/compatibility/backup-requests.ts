@@ -1,14 +1,14 @@
-import type { WeirNode } from './frozen.ts'
+import type { TestNode } from './frozen.ts'
 
 /** @throws Error if the node refuses. */
-export async function backupOf({ admin }: WeirNode): Promise<Buffer> {
+export async function backupOf({ admin }: TestNode): Promise<Buffer> {
   const { statusCode, body, rawPayload } = await admin.inject('/api/v1/backup')
   if (statusCode !== 200) throw new Error(`the backup is answered with ${statusCode}: ${body}`)
   return rawPayload
 }
 
 /** @throws Error if the node refuses. */
-export async function restore({ admin }: WeirNode, payload: Buffer): Promise<void> {
+export async function restore({ admin }: TestNode, payload: Buffer): Promise<void> {
   const { statusCode, body } = await admin.inject({
     method: 'POST',
     url: '/api/v1/restore',

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import type { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { createNode } from './frozen.ts'
+import { startTestNode } from './frozen.ts'
 import { SECOND_MS } from './scenario.ts'
 
 const CHECK = { rule: 'hourly', key: 'größe', cost: 25 }
@@ -19,7 +19,7 @@ export const STREAM_LINES: readonly unknown[] = [
 
 /** Sends the lines on a check stream of a new node. Returns the line that follows each. */
 export async function askOnStream(rules: string, lines: readonly unknown[]): Promise<unknown[]> {
-  const node = await createNode({
+  const node = await startTestNode({
     name: 'first',
     rules,
     keysMax: 10_000,

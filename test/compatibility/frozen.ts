@@ -13,12 +13,12 @@ import type { NodeId } from '../../crdt/node-id.ts'
 import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { createRuleHasher, hashHex } from '../../src/core/limiter/key-hash.ts'
 import { limitsIdOf } from '../../src/core/node/allotments/held-allotment.ts'
-import { createNode } from '../../src/index.ts'
 import { type Reservation, ReservationIds } from '../../src/runtime/checks/reservation-ids.ts'
 import { loadOrCreateIdentity } from '../../src/runtime/cluster/identity-file.ts'
 import { limiterOf, NOW_MS, stateOf } from '../support/core/limiters.ts'
 import { policyOf, ruleOf } from '../support/core/policies.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
+import { startTestNode } from '../support/in-process/test-node.ts'
 
 /**
  * Everything that a release freezes. The tests of compatibility and the program that writes samples
@@ -67,10 +67,14 @@ export {
 export { SNAPSHOT_BYTES_MAX } from '../../cluster/wire/snapshot.ts'
 export type { Counts, DigestBlock } from '../../crdt/counts.ts'
 export type { NodeId } from '../../crdt/node-id.ts'
-export { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 export type { Reservation } from '../../src/runtime/checks/reservation-ids.ts'
 export { RateLimiterWeir } from '../../src/sdk/stores/rate-limiter-flexible.ts'
 export { bookOf } from '../support/in-process/book-of.ts'
+export {
+  startTestNode,
+  type TestNode,
+  type TestNodeSettings,
+} from '../support/in-process/test-node.ts'
 
 /** The frame of a message in hexadecimal digits, for peers with this protocol version. */
 export function frameOf(message: Message, version: number, sender?: NodeId): string {
@@ -151,7 +155,7 @@ export function digestFrame(version: number): string {
 export async function limitsIdsOf(
   rulesFile: string,
 ): Promise<(readonly [counter: string, id: number])[]> {
-  const node = await createNode({ rules: rulesFile, keysMax: 10_000 })
+  const node = await startTestNode({ rules: rulesFile, keysMax: 10_000 })
   await node.close()
   return asInPreviousRelease(bookOf(node)).coreRules.map(({ name, limits }) => [
     name,

@@ -1,7 +1,7 @@
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNode } from './frozen.ts'
+import { startTestNode } from './frozen.ts'
 import { CLUSTER_NAME, HISTORY_MS, HISTORY_URLS } from './scenario.ts'
 import { upgradedRules } from './upgrade-steps.ts'
 
@@ -15,7 +15,7 @@ export async function readHistory(folder: string): Promise<unknown[]> {
     await cp(folder, copy, { recursive: true })
     const rules = join(copy, 'rules.yaml')
     await writeFile(rules, upgradedRules(await readFile(rules, 'utf8')))
-    const node = await createNode({
+    const node = await startTestNode({
       name: 'reader',
       rules,
       timelineFile: join(copy, 'timeline.json'),

@@ -2,8 +2,8 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { WeirNode } from '../../src/compose/weir-node.ts'
-import { createNode, type NodeOptions } from './frozen.ts'
+import type { TestNode } from '../support/in-process/test-node.ts'
+import { startTestNode, type TestNodeSettings } from './frozen.ts'
 import { RELEASES, RELEASES_WITH_RESERVATIONS, rulesFileOf, samplesOf } from './samples.ts'
 import {
   CHANGED_LIMIT,
@@ -23,7 +23,7 @@ const PATH = '/api/v1/rate-limits'
 /** Release 0.1.0 has neither. */
 const LATER_RELEASES = RELEASES.filter((release) => release !== '0.1.0')
 const folder = mkdtempSync(join(tmpdir(), 'weir-compatibility-'))
-const nodes: WeirNode[] = []
+const nodes: TestNode[] = []
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.close()))
@@ -32,10 +32,10 @@ afterAll(async () => {
 
 async function start(
   release: string,
-  options: Omit<NodeOptions, 'rules' | 'clock'> = {},
-): Promise<WeirNode> {
+  options: Omit<TestNodeSettings, 'rules' | 'clock'> = {},
+): Promise<TestNode> {
   const rules = rulesFileOf(release)
-  const node = await createNode({
+  const node = await startTestNode({
     rules,
     clock: { nowMs: () => NOW_MS },
     ...options,
@@ -51,13 +51,13 @@ function copyOf(release: string, name: string): string {
   return copy
 }
 
-async function read(node: WeirNode, url: string) {
+async function read(node: TestNode, url: string) {
   return (await node.admin.inject(url)).json()
 }
 
 describe.each(LATER_RELEASES)('the data directory of release %s', (release) => {
   const { reservations } = samplesOf(release)
-  let node: WeirNode
+  let node: TestNode
   beforeAll(async () => {
     const snapshotFile = copyOf(release, 'snapshot.bin')
     node = await start(release, { snapshotFile, limitsFile: copyOf(release, 'limits.log') })

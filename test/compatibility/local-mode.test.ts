@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
-import { createNode, type WeirNode } from './frozen.ts'
+import { startTestNode, type TestNode } from './frozen.ts'
 import { rulesFileOf, samplesOf } from './samples.ts'
 import { CLUSTER_NAME, SECOND_MS } from './scenario.ts'
 
@@ -26,8 +26,8 @@ const KEYS = [
   ['set-weighted', 'alice', 6_000, 28],
 ] as const
 
-async function start(folder: string): Promise<WeirNode> {
-  const node = await createNode({
+async function start(folder: string): Promise<TestNode> {
+  const node = await startTestNode({
     rules: rulesFileOf(RELEASE, 'local-rules.yaml'),
     snapshotFile: join(folder, 'local-snapshot.bin'),
     limitsFile: join(folder, 'local-limits.log'),
@@ -39,7 +39,7 @@ async function start(folder: string): Promise<WeirNode> {
 }
 
 /** Slow buckets refill from the end of their slice, so no token has returned yet. */
-async function expectAllData(node: WeirNode) {
+async function expectAllData(node: TestNode) {
   for (const [rule, key, limit, each] of KEYS) {
     const remaining = limit - 2 * each
     expect(await node.check({ rule, key, cost: 0 }), key).toMatchObject({ rule, limit, remaining })

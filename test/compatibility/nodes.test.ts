@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import type { WeirNode } from '../../src/compose/weir-node.ts'
 import { asInPreviousRelease } from '../../src/control/previous-release.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
+import type { TestNode } from '../support/in-process/test-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
-import { bookOf, createNode, type NodeOptions, offersOf } from './frozen.ts'
+import { bookOf, offersOf, startTestNode, type TestNodeSettings } from './frozen.ts'
 import { openNode } from './released-node.ts'
 import {
   framesOf,
@@ -49,9 +49,12 @@ function loadedOf(release: string): readonly object[] {
   ]
 }
 
-function start(release: string, options: Omit<NodeOptions, 'rules' | 'clock'>): Promise<WeirNode> {
+function start(
+  release: string,
+  options: Omit<TestNodeSettings, 'rules' | 'clock'>,
+): Promise<TestNode> {
   const rules = rulesFileOf(release)
-  return createNode({ rules, clock: { nowMs: () => NOW_MS }, ...options })
+  return startTestNode({ rules, clock: { nowMs: () => NOW_MS }, ...options })
 }
 
 /** The hash of the key `alice` under one of the three salts. */
@@ -62,7 +65,7 @@ function aliceHash(release: string, salt: 0 | 1 | 2): string | undefined {
 describe.each(RELEASES)('a node of a cluster, with the files of release %s', (release) => {
   const samples = samplesOf(release)
   const secretFile = samples.pathOf('secret.key')
-  let node: WeirNode
+  let node: TestNode
   beforeAll(async () => {
     const identityFile = samples.pathOf('identity.key')
     node = await start(release, { cluster: { name: CLUSTER_NAME, secretFile, identityFile } })
@@ -111,7 +114,7 @@ describe.each(RELEASES)('a node with the data directory of release %s', (release
   const { pathOf, rulesVersion, ruleNames } = samplesOf(release)
   const folder = mkdtempSync(join(tmpdir(), 'weir-compatibility-'))
   const log: object[] = []
-  let node: WeirNode
+  let node: TestNode
   beforeAll(async () => {
     const snapshotFile = join(folder, 'snapshot')
     const limitsFile = join(folder, 'limits.log')
@@ -209,13 +212,13 @@ describe.each(releasesSince('0.5.0'))('a node with the keyring of release %s', (
   const { json, pathOf, reservations } = samplesOf(release)
   const { restored, summarised, reserved } = CUSTOMER_USE
   const used = restored + summarised + reserved
-  const open = async (files: Pick<NodeOptions, 'snapshotFile'> = {}) => {
+  const open = async (files: Pick<TestNodeSettings, 'snapshotFile'> = {}) => {
     const cluster = { name: CLUSTER_NAME, secretFile: pathOf('keyring.key'), listen: [] }
     const node = await start(release, { cluster, ...files })
     onTestFinished(() => node.close())
     return node
   }
-  const expectUsed = async (node: WeirNode, tokens: number) => {
+  const expectUsed = async (node: TestNode, tokens: number) => {
     expect(await node.check({ ...CUSTOMER, cost: 0 })).toMatchObject({
       remaining: 100 - tokens,
       resetMs: Date.UTC(2026, 0, 20) - NOW_MS,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { backupOf, restore } from './backup-requests.ts'
-import { createNode, type WeirNode, watchLinks } from './frozen.ts'
+import { startTestNode, type TestNode, watchLinks } from './frozen.ts'
 import { CUSTOMER, FIRST_MS, LIMIT_BESIDE_TIER, SENT_LIMITS } from './scenario.ts'
 
 /** What a node has asked another one, and what that has reported. */
@@ -54,7 +54,7 @@ export async function recordQuestions(
     exchanges.set(factsOf([exchange]).join(), exchange)
   })
   const folder = await mkdtemp(join(tmpdir(), 'weir-questions-'))
-  const nodes: WeirNode[] = []
+  const nodes: TestNode[] = []
   const offsetMs = START_MS - Date.now()
   const clock = { nowMs: () => Date.now() + offsetMs }
   let keyCount = 0
@@ -62,7 +62,9 @@ export async function recordQuestions(
     for (const region of ['eu', 'us']) {
       const cluster = { region, listen: ['127.0.0.1:0'], seeds: nodes[0]?.peerAddresses ?? [] }
       const options = { rules, clock, keysMax: 10_000, logKeys: 'text', cluster } as const
-      nodes.push(await createNode({ ...options, name: region, usageFolder: join(folder, region) }))
+      nodes.push(
+        await startTestNode({ ...options, name: region, usageFolder: join(folder, region) }),
+      )
     }
     while (clock.nowMs() < START_MS + forMs && !isEnough([...exchanges.values()])) {
       for (const node of nodes) await use(node)
@@ -78,7 +80,7 @@ export async function recordQuestions(
   }
 }
 
-async function use(node: WeirNode): Promise<void> {
+async function use(node: TestNode): Promise<void> {
   const post = (url: string, payload: object) => node.admin.inject({ method: 'POST', url, payload })
   await node.check({ rule: 'worldwide', key: 'alice', cost: 1 })
   await node.check({ rule: 'hourly', key: 'alice', cost: 20 })
@@ -95,7 +97,7 @@ async function use(node: WeirNode): Promise<void> {
 }
 
 /** The use of a new key follows it to limits of its own. Then all counts go into a backup, and back. */
-async function moveCounts(node: WeirNode, key: string): Promise<void> {
+async function moveCounts(node: TestNode, key: string): Promise<void> {
   const payload = { ...LIMIT_BESIDE_TIER, key }
   await node.check({ rule: payload.rule, key, cost: 1 })
   await node.admin.inject({ method: 'POST', url: '/api/v1/rate-limits', payload })
@@ -104,7 +106,7 @@ async function moveCounts(node: WeirNode, key: string): Promise<void> {
 }
 
 /** The second region sends the correction to the first one. */
-async function settleElsewhere([first, second]: readonly WeirNode[]): Promise<void> {
+async function settleElsewhere([first, second]: readonly TestNode[]): Promise<void> {
   const reserved = await first?.reserve({ rule: 'nested', key: 'alice', cost: 2 })
   if (reserved?.type === 'reserved' && reserved.id !== undefined)
     await second?.settle(reserved.id, 0)

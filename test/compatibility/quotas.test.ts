@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { restore } from './backup-requests.ts'
-import { createNode, type WeirNode } from './frozen.ts'
+import { startTestNode, type TestNode } from './frozen.ts'
 import { releasesSince, samplesOf } from './samples.ts'
 import { DATED_USE, FIRST_MS, GRANTS } from './scenario.ts'
 
@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000
 const rule = 'monthly'
 const { lastMonth, lastWeek, thisWeek, today } = DATED_USE
 
-const peek = (node: WeirNode, key: string) => node.check({ rule, key, cost: 0 })
+const peek = (node: TestNode, key: string) => node.check({ rule, key, cost: 0 })
 
 describe.each(releasesSince('0.6.0'))('release %s:', (release) => {
   const { pathOf } = samplesOf(release)
@@ -24,7 +24,7 @@ describe.each(releasesSince('0.6.0'))('release %s:', (release) => {
       copyFileSync(pathOf(name), join(folder, name))
       return join(folder, name)
     }
-    const node = await createNode({
+    const node = await startTestNode({
       rules: [{ name: rule, limits: [{ rate: '1000/month', timezone: 'Europe/Berlin' }] }],
       clock: { nowMs: () => FIRST_MS + hours * HOUR_MS },
       ...(source === 'directory' && {

@@ -1,4 +1,4 @@
-import { RateLimiterWeir, type WeirNode } from './frozen.ts'
+import { RateLimiterWeir, type TestNode } from './frozen.ts'
 
 // Processes of two releases share the keys of a store while an application is deployed.
 
@@ -26,7 +26,7 @@ const STORIES = {
 
 export type StoreCalls = Readonly<Record<keyof typeof STORIES, readonly StoreCall[]>>
 
-export async function recordStoreCalls(node: WeirNode): Promise<StoreCalls> {
+export async function recordStoreCalls(node: TestNode): Promise<StoreCalls> {
   const recorded: [string, StoreCall[]][] = []
   for (const [key, play] of Object.entries(STORIES)) {
     const calls: StoreCall[] = []
@@ -37,7 +37,7 @@ export async function recordStoreCalls(node: WeirNode): Promise<StoreCalls> {
 }
 
 /** A store for rate-limiter-flexible. It adds its requests to `calls`. */
-export function storeAt(node: WeirNode, calls: StoreCall[] = []): RateLimiterWeir {
+export function storeAt(node: TestNode, calls: StoreCall[] = []): RateLimiterWeir {
   const method = (path: string) => (body: object) => {
     calls.push([path, body])
     return sendCall(node, [path, body])
@@ -46,7 +46,7 @@ export function storeAt(node: WeirNode, calls: StoreCall[] = []): RateLimiterWei
   return new RateLimiterWeir({ ...STORE_OPTIONS, client })
 }
 
-export async function sendCall({ app }: WeirNode, [path, payload]: StoreCall) {
+export async function sendCall({ app }: TestNode, [path, payload]: StoreCall) {
   const response = await app.inject({ method: 'POST', url: `/v1/${path}`, payload })
   if (response.statusCode !== 200) throw new Error(`/v1/${path} answers ${response.body}`)
   return response.json()

@@ -10,7 +10,6 @@ import { askOnStream, STREAM_LINES } from './check-stream.ts'
 import { SENDER } from './first-messages.ts'
 import {
   bookOf,
-  createNode,
   digestFrame,
   frameOf,
   keyHashOf,
@@ -21,7 +20,8 @@ import {
   peerIdIn,
   ringPoints,
   SampleRing,
-  type WeirNode,
+  startTestNode,
+  type TestNode,
 } from './frozen.ts'
 import { readHistory } from './history.ts'
 import { messagesOf } from './messages.ts'
@@ -165,7 +165,7 @@ async function runClusterNode(): Promise<{ peerId: string; reservation: string }
   const identityFile = join(scratch, 'identity.key')
   const limitsFile = join(scratch, 'hashed-limits.log')
   const secretFile = join(folder, 'secret.key')
-  const node = await createNode({
+  const node = await startTestNode({
     rules: join(folder, 'rules.yaml'),
     limitsFile,
     limitKeys: 'hash',
@@ -201,7 +201,7 @@ async function runSingleNodes() {
   const limitsFile = join(scratch, 'limits.log')
   const rules = join(folder, 'rules.yaml')
   const start = (name: string, nowMs: number) => {
-    return createNode({ name, rules, snapshotFile, limitsFile, clock: { nowMs: () => nowMs } })
+    return startTestNode({ name, rules, snapshotFile, limitsFile, clock: { nowMs: () => nowMs } })
   }
   const first = await start('first', FIRST_MS)
   for (const limit of SET_LIMITS) await send(first, '/api/v1/rate-limits?author=ana', limit)
@@ -246,7 +246,7 @@ async function writeAdjustedCounts(): Promise<void> {
     snapshotFile: join(scratch, 'adjusted'),
     limitsFile: join(scratch, 'adjusted.log'),
   }
-  const node = await createNode({
+  const node = await startTestNode({
     ...files,
     rules: join(folder, 'rules.yaml'),
     clock: { nowMs: () => SECOND_MS },
@@ -281,7 +281,7 @@ async function writeSummaries(): Promise<void> {
   let nowMs = FIRST_MS
   const start = (files: { readonly snapshotFile?: string }) => {
     nowMs += 1_000
-    return createNode({
+    return startTestNode({
       rules: join(folder, 'rules.yaml'),
       keysMax: 10_000,
       clock: { nowMs: () => nowMs },
@@ -314,7 +314,7 @@ async function writeSummaries(): Promise<void> {
 async function writeQuotas(): Promise<void> {
   const files = { snapshotFile: join(scratch, 'quotas'), limitsFile: join(scratch, 'quotas.log') }
   const start = (nowMs: number) =>
-    createNode({ ...files, rules: join(folder, 'rules.yaml'), clock: { nowMs: () => nowMs } })
+    startTestNode({ ...files, rules: join(folder, 'rules.yaml'), clock: { nowMs: () => nowMs } })
   for (const { daysAgo, cost } of Object.values(DATED_USE)) {
     const node = await start(FIRST_MS - daysAgo * 86_400_000)
     await node.check({ rule: 'monthly', key: 'dated', cost })
@@ -338,7 +338,7 @@ async function writeQuotas(): Promise<void> {
 async function writeFleetCounts(): Promise<void> {
   const files = { snapshotFile: join(scratch, 'fleet'), limitsFile: join(scratch, 'fleet.log') }
   const clock = { nowMs: () => SECOND_MS }
-  const node = await createNode({ ...files, rules: join(folder, 'rules.yaml'), clock })
+  const node = await startTestNode({ ...files, rules: join(folder, 'rules.yaml'), clock })
   await send(node, '/api/v1/rate-limits', ZONED_LIMIT)
   for (const check of [...ZONED_USE, ...FLEET_USE]) await node.check(check)
   await write('fleet.backup', await backupOf(node))
@@ -351,18 +351,18 @@ async function writeFleetCounts(): Promise<void> {
 async function writeStores(): Promise<void> {
   const snapshotFile = join(scratch, 'stores')
   const clock = { nowMs: () => SECOND_MS }
-  const node = await createNode({ snapshotFile, rules: join(folder, 'rules.yaml'), clock })
+  const node = await startTestNode({ snapshotFile, rules: join(folder, 'rules.yaml'), clock })
   await writeJson('store-calls.json', await recordStoreCalls(node))
   await node.close()
   await write('store-snapshot.bin', await readFile(snapshotFile))
 }
 
 /** A node in a process of its own joins `node`, and is killed. Returns when `node` lists its failure. */
-async function loseNode(node: WeirNode, offsetMs: number): Promise<void> {
+async function loseNode(node: TestNode, offsetMs: number): Promise<void> {
   const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'], seeds: node.peerAddresses }
   const options = JSON.stringify({ name: 'lost', rules: join(folder, 'rules.yaml'), cluster })
-  const program = `import { createNode } from '${new URL('frozen.js', import.meta.url)}'
-    await createNode({ ...${options}, clock: { nowMs: () => Date.now() + ${offsetMs} } })`
+  const program = `import { startTestNode } from '${new URL('frozen.js', import.meta.url)}'
+    await startTestNode({ ...${options}, clock: { nowMs: () => Date.now() + ${offsetMs} } })`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', program])
   const listed = async (text: string) => {
     while (!(await node.admin.inject('/api/v1/events')).body.includes(text)) await setTimeout(500)
@@ -391,9 +391,9 @@ async function writeHistory(): Promise<void> {
       clock: { nowMs: () => Date.now() + offsetMs },
     }
     const cluster = { name: CLUSTER_NAME, listen: ['127.0.0.1:0'] }
-    const node = await createNode({ ...shared, ...files, name: 'first', logKeys, cluster })
+    const node = await startTestNode({ ...shared, ...files, name: 'first', logKeys, cluster })
     const seeds = node.peerAddresses
-    const other = await createNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
+    const other = await startTestNode({ ...shared, name: 'other', cluster: { ...cluster, seeds } })
     await send(node, '/api/v1/adaptive-limits', { rule: 'shop', order: 'freeze', for: '30m' })
     await setTimeout(COPIES_MS)
     if (startMs === FIRST_MS) await loseNode(node, offsetMs)
@@ -409,17 +409,17 @@ async function writeHistory(): Promise<void> {
   }
 }
 
-async function reserve(node: WeirNode, check: Parameters<WeirNode['reserve']>[0]): Promise<string> {
+async function reserve(node: TestNode, check: Parameters<TestNode['reserve']>[0]): Promise<string> {
   return idOf(await node.reserve({ ...check, cost: 10 }, 3_600_000))
 }
 
-function idOf(reserved: Awaited<ReturnType<WeirNode['reserve']>>): string {
+function idOf(reserved: Awaited<ReturnType<TestNode['reserve']>>): string {
   if (reserved.type === 'rejected' || reserved.id === undefined) throw new Error('not reserved')
   return reserved.id
 }
 
 /** An operator changes something. */
-async function send({ admin }: WeirNode, url: string, payload: object): Promise<void> {
+async function send({ admin }: TestNode, url: string, payload: object): Promise<void> {
   const { statusCode, body } = await admin.inject({ method: 'POST', url, payload })
   if (statusCode >= 300) throw new Error(`${url} answers ${statusCode}: ${body}`)
 }

@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, test, vi } from 'vitest'
-import { createNode, type NodeOptions, RulesError, type WeirNode } from '../../src/index.ts'
+import { createNode, type NodeOptions, RulesError } from '../../src/index.ts'
 import { request } from '../rules/request.ts'
 import { postCheck } from '../support/http/http-servers.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import type { TestNode, TestNodeSettings } from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/processes/real-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
@@ -16,7 +17,7 @@ const nodes = nodesToClose()
 
 const DEMO = [{ name: 'demo', limits: [{ rate: '100/s', burst: 100 }] }]
 
-function singleNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
+function singleNode(options: Partial<TestNodeSettings> = {}): Promise<TestNode> {
   return nodes.create({ rules: DEMO, keysMax: 1_000, ...options })
 }
 
@@ -93,7 +94,7 @@ describe('createNode', () => {
     expect(rejection).toMatchObject({ detail: expect.stringContaining(detail) })
   })
 
-  test.each<[string, NodeOptions['rules']]>([
+  test.each<[string, TestNodeSettings['rules']]>([
     ['a list', DEMO],
     ['an object as in a file', { version: 1, rules: DEMO }],
     ['an object without a version', { rules: DEMO }],
@@ -290,7 +291,7 @@ describe('the listeners of a node', () => {
     const log = pino({ base: null }, { write: (line) => events.push(JSON.parse(line).event) })
     const first = await singleNode({ log, cluster: { listen: ['127.0.0.1:0'] } })
     const cluster = { listen: ['127.0.0.1:0'], seeds: first.peerAddresses }
-    const start = (beforeJoin: NonNullable<NodeOptions['beforeJoin']>) =>
+    const start = (beforeJoin: NonNullable<TestNodeSettings['beforeJoin']>) =>
       singleNode({ name: 'second', cluster, beforeJoin })
     await expect(start((node) => node.listenRedis('127.0.0.1:0').then())).rejects.toThrow(
       'no rule accepts limits',

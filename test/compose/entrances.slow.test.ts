@@ -1,10 +1,10 @@
 import Fastify from 'fastify'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
 import type { TopList } from '../../src/insight/keys/top/cluster-top-keys.ts'
 import { Shedding } from '../../src/protocols/server/overload/shedding.ts'
 import { rateLimit } from '../../src/sdk/middleware/fastify.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { RedisClient } from '../support/redis/redis-client.ts'
 import { metricOf } from '../support/telemetry/metric-values.ts'
@@ -30,7 +30,7 @@ const RESULTS: Readonly<Record<number, Result>> = {
   503: 'overloaded',
 }
 
-const ENTRANCES: Readonly<Record<string, (node: WeirNode) => Promise<Ask>>> = {
+const ENTRANCES: Readonly<Record<string, (node: TestNode) => Promise<Ask>>> = {
   async HTTP(node) {
     const url = await node.listen(ANY_PORT)
     return async (key, headers = {}) => {
@@ -89,10 +89,10 @@ afterEach(() => {
 })
 
 /** A node whose time stands still, and that always believes that its ticks are `lagMs` late. */
-async function startNode(rule: object = RULE, lagMs = 0): Promise<WeirNode> {
+async function startNode(rule: object = RULE, lagMs = 0): Promise<TestNode> {
   const servers = vi.spyOn(Shedding.prototype, 'addServer')
   const clock = { nowMs: () => 1_800_000_000_000 }
-  const node = await createNode({ rules: [rule], clock, tracing: true })
+  const node = await startTestNode({ rules: [rule], clock, tracing: true })
   onTestFinished(() => node.close())
   const shedding = servers.mock.contexts[0] as Shedding
   for (const atMs of [0, 1_000, 2_000]) shedding.observeLag(lagMs, atMs)
@@ -101,7 +101,7 @@ async function startNode(rule: object = RULE, lagMs = 0): Promise<WeirNode> {
   return node
 }
 
-async function metricsOf(node: WeirNode) {
+async function metricsOf(node: TestNode) {
   const { body } = await node.admin.inject('/metrics')
   return {
     allowed: metricOf(body, 'rate_limiter_checks_total', 'result="allowed"'),
@@ -113,13 +113,13 @@ async function metricsOf(node: WeirNode) {
 }
 
 /** What `weir top` shows, as `rule key count`. */
-async function topOf(node: WeirNode, sort: 'used' | 'refused'): Promise<string[]> {
+async function topOf(node: TestNode, sort: 'used' | 'refused'): Promise<string[]> {
   const { rules } = (await node.admin.inject(`/api/v1/top?sort=${sort}`)).json<TopList>()
   return rules.flatMap(({ rule, keys }) => keys.map(({ key, count }) => `${rule} ${key} ${count}`))
 }
 
 /** A node sends its last spans when it closes. */
-async function checkSpansOf(node: WeirNode, count: number) {
+async function checkSpansOf(node: TestNode, count: number) {
   await node.close()
   await vi.waitUntil(() => collector.named('check').length >= count, { timeout: PATIENCE_MS })
   return collector.named('check')

@@ -1,10 +1,11 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Forwarder } from '../../cluster/routing/forwarder.ts'
-import type { RuleAnswer, WeirNode } from '../../src/index.ts'
+import type { RuleAnswer } from '../../src/index.ts'
+import type { TestNode } from '../support/in-process/test-node.ts'
 import { sampled } from '../support/quick-sample.ts'
 import { closeNodes, startNodes } from './regions/regional-nodes.ts'
 
-type Call = (node: WeirNode, check: { rule: string; key: string }) => unknown
+type Call = (node: TestNode, check: { rule: string; key: string }) => unknown
 
 const CALLS: Readonly<Record<string, Call>> = {
   check: (node, check) => node.check(check),
@@ -17,7 +18,7 @@ test.each(sampled(Object.entries(CALLS)))(
   async (_, call) => {
     const nodes = await startNodes([{ name: 'api', limits: [{ rate: '1000/d' }] }], [{}, {}])
     onTestFinished(() => void closeNodes(nodes))
-    const node = nodes[0]?.node as WeirNode
+    const node = nodes[0]?.node as TestNode
     const check = async (key: string) => (await call(node, { rule: 'api', key })) as RuleAnswer
     let key = 0
     while ((await check(`${key}`)).owner !== 'n2') key += 1

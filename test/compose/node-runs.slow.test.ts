@@ -3,11 +3,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import type { NodeRuns } from '../../src/compose/node-runs.ts'
-import { startNode } from '../../src/compose/start-node.ts'
 import type { Answer } from '../../src/core/limiter/check.ts'
 import { Limiter } from '../../src/core/limiter/limiter.ts'
-import type { NodeOptions, WeirNode } from '../../src/index.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { stateOf } from '../support/core/limiters.ts'
 import { ConfigServer } from '../support/envoy/config-server.ts'
@@ -15,6 +12,11 @@ import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { fetchJson, sendJson } from '../support/http/json-requests.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import {
+  startTestNode,
+  type TestNode,
+  type TestNodeSettings,
+} from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { RedisClient } from '../support/redis/redis-client.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
@@ -39,23 +41,18 @@ function setWallClock(offsetMs: number): void {
 }
 
 /** An embedded node that starts with a wrong wall clock, and joins a peer that has the right time. */
-async function joinWithClock(offsetMs: number, more: Partial<NodeOptions> = {}) {
+async function joinWithClock(offsetMs: number, more: Partial<TestNodeSettings> = {}) {
   const peer = await nodes.create({ ...OPTIONS, ...more, clock: { nowMs: rightNow } })
   const events: string[] = []
   const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
   setWallClock(offsetMs)
   const cluster = { ...OPTIONS.cluster, seeds: peer.peerAddresses }
-  let runs!: Pick<NodeRuns, 'current'>
-  const node = nodes.push(
-    await startNode({ ...OPTIONS, ...more, cluster, log }, (_, ofNode) => {
-      runs = ofNode
-    }),
-  )
+  const node = nodes.push(await startTestNode({ ...OPTIONS, ...more, cluster, log }))
   await expect.poll(() => events, PATIENT).toContain('peer_refused')
-  return { peer, node, runs, events }
+  return { peer, node, runs: node.runs, events }
 }
 
-const activeMembers = (node: WeirNode) =>
+const activeMembers = (node: TestNode) =>
   node.cluster().members.filter(({ state }) => state === 'active').length
 
 test('a node that starts again keeps its addresses and its reloaded rules', async () => {
@@ -137,7 +134,7 @@ test('a member that has started 11 s ahead gives no further burst when its clock
   const events: string[] = []
   const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
   setWallClock(11_000)
-  const node = nodes.push(await startNode({ ...OPTIONS, log }, () => undefined))
+  const node = nodes.push(await startTestNode({ ...OPTIONS, log }))
   await expect.poll(() => activeMembers(node), PATIENT).toBe(1)
   let isOver = false
   const calls = [...'abcde'].map((key) => async () => {

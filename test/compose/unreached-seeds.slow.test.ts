@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { WeirNode } from '../../src/index.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 
 const nodes = nodesToClose()
@@ -15,7 +15,7 @@ function start(name: string, address: string, seeds: string[], sharesDoors = fal
   return nodes.create({ name, rules, sharesDoors, cluster: { listen: [address], seeds } })
 }
 
-async function consistencyOf(node: WeirNode, rule = 'demo') {
+async function consistencyOf(node: TestNode, rule = 'demo') {
   const result = await node.check({ rule, key: 'a', cost: 0 })
   return result.type === 'answer' ? result.consistency : result
 }

@@ -1,4 +1,4 @@
-import { createNode, type WeirNode } from '../../src/index.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { PatientClock } from '../support/patient-clock.ts'
 import { within } from '../support/processes/real-node.ts'
@@ -85,12 +85,12 @@ const runningClock = new PatientClock()
 export class World {
   /** Whether a negative cost is an error in this case. Otherwise it is a refund. */
   readonly isStrict: boolean
-  readonly #nodes: WeirNode[]
-  readonly #joiners: WeirNode[] = []
+  readonly #nodes: TestNode[]
+  readonly #joiners: TestNode[] = []
   readonly #clock: { offsetMs: number }
   #turn = 0
 
-  private constructor(testCase: Case, nodes: WeirNode[], clock: { offsetMs: number }) {
+  private constructor(testCase: Case, nodes: TestNode[], clock: { offsetMs: number }) {
     this.isStrict = testCase.requires?.includes('validation') === true
     this.#nodes = nodes
     this.#clock = clock
@@ -107,7 +107,7 @@ export class World {
   /** The time only changes in steps. */
   static async #singleNode(testCase: Case, startMs: number): Promise<World> {
     const clock = { offsetMs: startMs }
-    const node = await createNode({
+    const node = await startTestNode({
       rules: testCase.file ?? rulesOf(testCase.rule),
       clock: { nowMs: () => clock.offsetMs },
       keysMax: KEYS_MAX,
@@ -119,7 +119,7 @@ export class World {
   /** Real nodes with real connections need a running clock. The time of the case is added to it. */
   static async #cluster(testCase: Case, size: number): Promise<World> {
     const clock = { offsetMs: 0 }
-    const nodes: WeirNode[] = []
+    const nodes: TestNode[] = []
     for (let index = 0; index < size; index++) {
       const first = nodes[0]
       nodes.push(await startNode(`n${index}`, testCase.rule, clock, first?.peerAddresses))
@@ -174,16 +174,16 @@ export class World {
     await Promise.all([...this.#nodes, ...this.#joiners].map((node) => node.close()))
   }
 
-  async #post(node: WeirNode, server: 'app' | 'admin', url: string, body: object): Promise<Got> {
+  async #post(node: TestNode, server: 'app' | 'admin', url: string, body: object): Promise<Got> {
     const response = await node[server].inject({ method: 'POST', url, body })
     return { ...response.json(), status: response.statusCode }
   }
 
-  #node(via: string | undefined): WeirNode {
+  #node(via: string | undefined): TestNode {
     const index = via?.startsWith('n') ? Number(via.slice(1)) : this.#turn++
     return this.#nodes[
       via === undefined || via === 'owner' ? 0 : index % this.#nodes.length
-    ] as WeirNode
+    ] as TestNode
   }
 }
 
@@ -196,8 +196,8 @@ function startNode(
   rule: CaseRule,
   clock: { readonly offsetMs: number },
   seeds?: readonly string[],
-): Promise<WeirNode> {
-  return createNode({
+): Promise<TestNode> {
+  return startTestNode({
     name,
     rules: rulesOf(rule),
     keysMax: KEYS_MAX,

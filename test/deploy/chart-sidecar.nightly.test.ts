@@ -4,10 +4,10 @@ import { beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { WEIR_COMMAND } from '../../bench/harness/weir-process.ts'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { createNode } from '../../src/index.ts'
 import { parseRules } from '../../src/rules/loading/load.ts'
 import { freePorts } from '../chaos/free-ports.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
+import { startTestNode } from '../support/in-process/test-node.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { stopProcess } from '../support/processes/real-node.ts'
@@ -68,7 +68,7 @@ test('a sidecar answers only its application, and ends after it', () => {
 })
 
 test('without a port for probes, a command starts the application when the node is ready', async () => {
-  const node = await createNode({
+  const node = await startTestNode({
     rules: 'version: 1\nrules: [{ name: a, limits: [{ rate: 1/s }] }]',
   })
   const admin = (await node.listenAdmin('127.0.0.1:0')).replace('http://', '')

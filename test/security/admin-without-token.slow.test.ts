@@ -6,13 +6,13 @@ import { pino } from 'pino'
 import { describe, expect, test } from 'vitest'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration, OptionsError } from '../../src/cli/server/configuration.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
 import {
   INVALID_TOKEN_DELAY_MS,
   INVALID_TOKENS_PENDING_MAX,
 } from '../../src/protocols/server/resource-limits.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/processes/real-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -30,7 +30,7 @@ const tokenFile = (text: string, name = 'admin.token') => write(name, text)
 
 const openNode = () => nodes.create({ rules: RULES, keysMax: 1_000 })
 
-function guardedNode(text = `${TOKEN}\n`): Promise<WeirNode> {
+function guardedNode(text = `${TOKEN}\n`): Promise<TestNode> {
   return nodes.create({ rules: RULES, keysMax: 1_000, adminTokenFile: tokenFile(text) })
 }
 
@@ -46,12 +46,12 @@ const GUARDED = [
 ] as const
 
 /** The node's counts of the key that requests would change. Levels drain meanwhile. */
-function counts(node: WeirNode): unknown {
+function counts(node: TestNode): unknown {
   const inspection = node.inspect('demo', 'alice')
   return 'limits' in inspection ? inspection.limits.flatMap((limit) => limit.counts) : []
 }
 
-async function counted(node: WeirNode): Promise<Record<string, number>> {
+async function counted(node: TestNode): Promise<Record<string, number>> {
   const { body } = await node.admin.inject('/metrics')
   const lines = body.matchAll(/^rate_limiter_unauthorized_total\{reason="(\w+)"\} (\d+)$/gm)
   return Object.fromEntries([...lines].map(([, reason, count]) => [reason, Number(count)]))
@@ -198,7 +198,7 @@ describe('a node without a token', () => {
 })
 
 describe('a web page', () => {
-  const importing = (admin: WeirNode['admin'], origin: string, site = 'cross-site') =>
+  const importing = (admin: TestNode['admin'], origin: string, site = 'cross-site') =>
     admin.inject({
       method: 'POST',
       url: '/api/v1/rate-limits/import',
@@ -278,7 +278,7 @@ describe('a file of tokens', () => {
     ['too many', Array(65).fill(TOKEN).join('\n')],
   ])('with %s in it is an error at the start that does not repeat it', async (_, text) => {
     const path = tokenFile(text)
-    const starting = createNode({ rules: RULES, adminTokenFile: path })
+    const starting = startTestNode({ rules: RULES, adminTokenFile: path })
     await expect(starting).rejects.toThrow(`admin token file ${path}: `)
     await expect(starting).rejects.toThrow('openssl rand -hex 32')
     await expect(starting).rejects.not.toThrow(/secret|a1b2c3d4/)
@@ -286,7 +286,7 @@ describe('a file of tokens', () => {
 
   test('that is not there is an error at the start', async () => {
     const adminTokenFile = join(folder, 'none')
-    const starting = createNode({ rules: RULES, adminTokenFile })
+    const starting = startTestNode({ rules: RULES, adminTokenFile })
     await expect(starting).rejects.toThrow(
       `admin token file ${adminTokenFile}: cannot be read (write a token`,
     )

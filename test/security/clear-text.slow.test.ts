@@ -11,10 +11,14 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { findProgram } from '../../bench/harness/program.ts'
 import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
-import { createNode, type NodeOptions, type WeirNode } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { openClient } from '../support/http/test-servers.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import {
+  startTestNode,
+  type TestNode,
+  type TestNodeSettings,
+} from '../support/in-process/test-node.ts'
 import { Authority } from '../support/network/certificates.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { within } from '../support/processes/real-node.ts'
@@ -28,7 +32,7 @@ const openssl = findProgram('openssl', 'version')
 let lines: string[] = []
 let authority: Authority
 
-function secureNode(options: Partial<NodeOptions> = {}): Promise<WeirNode> {
+function secureNode(options: Partial<TestNodeSettings> = {}): Promise<TestNode> {
   const tls = authority.issue('node', 'first')
   const own: string[] = []
   lines = own
@@ -195,7 +199,8 @@ describe.skipIf(openssl !== true)(`files of certificates${why}`, () => {
   test('that cannot be used are an error at the start that names the file', async () => {
     const good = authority.issue('node', 'first')
     const other = authority.issue('other', 'other')
-    const starting = (tls: NodeOptions['tls']) => createNode({ rules: RULES, ...(tls && { tls }) })
+    const starting = (tls: TestNodeSettings['tls']) =>
+      startTestNode({ rules: RULES, ...(tls && { tls }) })
     await expect(starting({ ...good, cert: '/nowhere' })).rejects.toThrow('certificate /nowhere')
     await expect(starting({ ...good, key: good.cert })).rejects.toThrow('BEGIN PRIVATE KEY')
     await expect(starting({ ...good, key: other.key })).rejects.toThrow('do not match')

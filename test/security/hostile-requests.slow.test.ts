@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
 import { BATCH_BODY_BYTES_MAX, BODY_BYTES_MAX } from '../../src/protocols/server/resource-limits.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 import { PatientClock } from '../support/patient-clock.ts'
 
 // A request that makes no sense is answered with a problem, and takes nothing from anybody.
@@ -19,10 +19,10 @@ rules:
 `
 
 const clock = new PatientClock()
-let node: WeirNode
+let node: TestNode
 let url: string
 beforeAll(async () => {
-  node = await createNode({ clock, rules: RULES, keysMax: 1_000 })
+  node = await startTestNode({ clock, rules: RULES, keysMax: 1_000 })
   url = await node.listen('127.0.0.1:0')
   for (let taken = 0; taken < 20; taken++) await node.check({ rule: 'slow', key: KEY })
 })

@@ -3,10 +3,10 @@ import type { Message } from '../../cluster/message.ts'
 import { COUNT_NUMBERS_MAX } from '../../cluster/wire/resource-limits.ts'
 import { sliceAt } from '../../crdt/sliced-counter.ts'
 import type { Limit } from '../../src/core/limiter/limit.ts'
-import { createNode } from '../../src/index.ts'
 import { attackedCluster, deliver } from '../support/core/attacked-cluster.ts'
 import { n1, n2 } from '../support/core/nodes.ts'
 import { postCheck } from '../support/http/http-servers.ts'
+import { startTestNode } from '../support/in-process/test-node.ts'
 import { PatientClock } from '../support/patient-clock.ts'
 import { metricOf } from '../support/telemetry/metric-values.ts'
 
@@ -21,7 +21,7 @@ const GROWTH_BYTES_MAX = 32 * 1024 ** 2
 describe('a flood of new keys', () => {
   it('over HTTP stays within the ceiling, and refuses whom it refused before', async () => {
     const rules = [{ name: 'slow', limits: [{ rate: { count: 5, periodMs: 600_000 }, burst: 5 }] }]
-    const node = await createNode({ clock: new PatientClock(), rules, keysMax: KEYS_MAX })
+    const node = await startTestNode({ clock: new PatientClock(), rules, keysMax: KEYS_MAX })
     const checks = (from: number) =>
       Array.from({ length: KEYS_MAX }, (_, index) => ({ rule: 'slow', key: `k${from + index}` }))
     const watched = { rule: 'slow', key: 'watched' }

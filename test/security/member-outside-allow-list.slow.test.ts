@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it, test } from 'vitest'
 import { nodeIdOf } from '../../cluster/libp2p/security/identity.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import type { WeirNode } from '../../src/index.ts'
 import { attackedCluster, deliver } from '../support/core/attacked-cluster.ts'
 import { n2 } from '../support/core/nodes.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../support/in-process/test-node.ts'
 import { orderedIdentities } from '../support/network/hostile-peer.ts'
 import { Libp2pTransports, until } from '../support/network/libp2p-transports.ts'
 import { Recorder } from '../support/network/transport-recorder.ts'
@@ -60,9 +60,9 @@ describe('a member that tells of others', () => {
 
 describe('a node with a list of peers', () => {
   const RULES = [{ name: 'demo', limits: [{ rate: { count: 60, periodMs: 60_000 }, burst: 60 }] }]
-  const idOf = ({ peerAddresses: [address = ''] }: WeirNode) => address.split('/p2p/')[1] ?? ''
+  const idOf = ({ peerAddresses: [address = ''] }: TestNode) => address.split('/p2p/')[1] ?? ''
 
-  function start(name: string, cluster: object): Promise<WeirNode> {
+  function start(name: string, cluster: object): Promise<TestNode> {
     return nodes.create({ name, rules: RULES, keysMax: 1_000, cluster })
   }
 

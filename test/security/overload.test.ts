@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { createNode, type WeirNode } from '../../src/index.ts'
 import { closeServer } from '../../src/protocols/http/draining.ts'
 import { listen } from '../../src/protocols/server/listen-address.ts'
 import {
@@ -10,6 +9,7 @@ import {
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { buildServers } from '../support/http/http-servers.ts'
 import { startServers } from '../support/http/test-servers.ts'
+import { startTestNode, type TestNode } from '../support/in-process/test-node.ts'
 
 // A node that cannot keep up turns checks away before it reads them, and nothing else.
 
@@ -151,7 +151,7 @@ describe('being behind', () => {
 
 test('a real node sheds while its event loop is held up, and its admin door does not', async () => {
   const rules = [{ name: 'demo', limits: [{ rate: { count: 100, periodMs: 1_000 }, burst: 100 }] }]
-  const node: WeirNode = await createNode({ rules })
+  const node: TestNode = await startTestNode({ rules })
   onTestFinished(() => node.close())
   const data = await node.listen('127.0.0.1:0')
   const admin = await node.listenAdmin('127.0.0.1:0')

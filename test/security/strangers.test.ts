@@ -9,11 +9,11 @@ import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { translateVariables } from '../../src/cli/server/ratelimit-variables.ts'
 import { startNode } from '../../src/compose/start-node.ts'
-import type { NodeOptions } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { bucketOf, QuotaClient } from '../support/envoy/quotas/quota-client.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../support/in-process/test-node.ts'
 import { Authority } from '../support/network/certificates.ts'
 import { RedisClient } from '../support/redis/redis-client.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
@@ -38,7 +38,7 @@ const CHECK = { rule: 'login', key: 'ada' }
 const GATE = '/v1/gate?rule=login&key=ada'
 const THROTTLE = 'CL.THROTTLE ada 4 5 3600'
 
-const create = (options: Partial<NodeOptions> = {}) => nodes.create({ rules, ...options })
+const create = (options: Partial<TestNodeSettings> = {}) => nodes.create({ rules, ...options })
 const onLoopback = (url: string) => url.replace('0.0.0.0', '127.0.0.1')
 
 /** Returns the status. With a body, the request is a `POST`. */
@@ -217,7 +217,7 @@ describe('the data token', () => {
     ['client certificates for gRPC', { tls, tlsListeners: ['rls'] }],
   ] as const)('with %s, the HTTP port of a gateway has only its probes open', async (_, set) => {
     let url = ''
-    const node = await startNode({ rules, ...set }, async (_node, listeners) => {
+    const node = await startNode({ rules, ...set }, async (listeners) => {
       url = onLoopback(await listeners.listen('listenEnvoyHttp', '0.0.0.0:0'))
     })
     nodes.push(node)

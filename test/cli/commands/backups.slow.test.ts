@@ -3,9 +3,9 @@ import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { PART_BYTES_MAX } from '../../../src/control/backups/backup-format.ts'
-import type { NodeOptions } from '../../../src/index.ts'
 import { API, QUOTA, quotaRules } from '../../support/backups/quotas.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 import { outputOf } from '../command-output.ts'
 
@@ -14,7 +14,7 @@ const CHECK = { ...API, key: 'acme' }
 const OWN_LIMITS = ['limits', 'set', '--rule', 'api', '--key', 'big', '--limits', '5000/month']
 
 /** A cluster of one node. It starts after all that earlier ones have done. */
-async function start(used: number, options: Partial<NodeOptions> = {}) {
+async function start(used: number, options: Partial<TestNodeSettings> = {}) {
   const node = await nodes.create({ rules: quotaRules(), ...options })
   const admin = await node.listenAdmin('127.0.0.1:0')
   if (used > 0) await node.check({ ...CHECK, cost: used })

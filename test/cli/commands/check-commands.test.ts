@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, test } from 'vitest'
 import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
 import { run } from '../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { serveHttp } from '../../support/http/test-servers.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 // The commands for one key, against a real node.
@@ -20,7 +20,7 @@ const RULES = {
   ],
 }
 
-let node: WeirNode
+let node: TestNode
 let url: string
 let admin: string
 let terminal: RecordedTerminal
@@ -29,7 +29,7 @@ let key: string
 let keys = 0
 
 beforeAll(async () => {
-  node = await createNode({ name: 'solo', rules: RULES, clock: { nowMs: () => 60_000 } })
+  node = await startTestNode({ name: 'solo', rules: RULES, clock: { nowMs: () => 60_000 } })
   url = await node.listen('127.0.0.1:0')
   admin = await node.listenAdmin('127.0.0.1:0')
 })

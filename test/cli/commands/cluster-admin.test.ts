@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { until } from '../../support/network/libp2p-transports.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
@@ -10,12 +10,12 @@ import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const RULES = [{ name: 'demo', limits: [{ rate: '100/s' }] }]
 const clock = new PatientClock()
-let nodes: readonly WeirNode[]
+let nodes: readonly TestNode[]
 let admins: readonly string[]
 
 beforeAll(async () => {
   nodes = await Promise.all(
-    ['east', 'west'].map((name) => createNode({ clock, name, rules: RULES, cluster: {} })),
+    ['east', 'west'].map((name) => startTestNode({ clock, name, rules: RULES, cluster: {} })),
   )
   admins = await Promise.all(nodes.map((node) => node.listenAdmin('127.0.0.1:0')))
 })

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import type { WeirNode } from '../../../src/index.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../support/in-process/test-node.ts'
 import { outputOf } from '../command-output.ts'
 
 /** Replaces all times. */
@@ -11,7 +11,7 @@ const RULES = [
 ]
 
 const nodes = nodesToClose()
-let node: WeirNode
+let node: TestNode
 let admin: string
 
 beforeEach(async () => {

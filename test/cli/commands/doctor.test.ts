@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest'
 import { run } from '../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
 import { bookOf } from '../../support/in-process/book-of.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { until } from '../../support/network/libp2p-transports.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
@@ -12,14 +12,14 @@ const clock = new PatientClock()
 
 describe('weir doctor', () => {
   const rulesOf = (rate: string) => [{ name: 'demo', limits: [{ rate }] }]
-  let first: WeirNode
-  let second: WeirNode
+  let first: TestNode
+  let second: TestNode
   let admin: string
 
   beforeAll(async () => {
-    first = await createNode({ clock, name: 'n1', rules: rulesOf('100/s'), cluster: {} })
+    first = await startTestNode({ clock, name: 'n1', rules: rulesOf('100/s'), cluster: {} })
     const cluster = { seeds: first.peerAddresses }
-    second = await createNode({ clock, name: 'n2', rules: rulesOf('100/s'), cluster })
+    second = await startTestNode({ clock, name: 'n2', rules: rulesOf('100/s'), cluster })
     admin = await first.listenAdmin('127.0.0.1:0')
   })
   afterAll(async () => {
@@ -101,7 +101,7 @@ describe('weir doctor', () => {
 test('weir doctor --ready only asks whether the node accepts requests', async () => {
   const [port] = await freePorts(1)
   // It knows no other node, which fails without --ready.
-  const node = await createNode({
+  const node = await startTestNode({
     clock,
     rules: [{ name: 'demo', limits: [{ rate: '100/s' }] }],
     cluster: { seeds: [`127.0.0.1:${port}`], waitForSeeds: false },

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type { ExitCode } from '../../../src/base/terminal/exit-code.ts'
 import { run } from '../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
 const RULES = {
@@ -24,12 +24,12 @@ const RULES = {
   overrides: [{ rule: 'api', key: '10.*', limits: [{ rate: '7/m' }], reason: 'the office' }],
 }
 
-let node: WeirNode
+let node: TestNode
 let url: string
 let terminal: RecordedTerminal
 
 beforeAll(async () => {
-  node = await createNode({ name: 'solo', rules: RULES, clock: { nowMs: () => 60_000 } })
+  node = await startTestNode({ name: 'solo', rules: RULES, clock: { nowMs: () => 60_000 } })
   url = await node.listen('127.0.0.1:0')
   for (const ip of ['192.0.2.1', '192.0.2.1', '10.0.0.1'])
     await node.check({ rule: 'api', key: ip })

@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from 'vitest'
 import { followRefusals } from '../../../src/cli/commands/tail.ts'
 import { showTopKeys } from '../../../src/cli/commands/top.ts'
 import { run } from '../../../src/cli/program.ts'
-import type { WeirNode } from '../../../src/index.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../support/in-process/test-node.ts'
 import { outputOf } from '../command-output.ts'
 import { RecordedTerminal } from '../recorded-terminal.ts'
 
@@ -13,7 +13,7 @@ const RULES = [
 ]
 
 const nodes = nodesToClose()
-let node: WeirNode
+let node: TestNode
 let admin: string
 
 beforeEach(async () => {

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import type { WeirNode } from '../../../src/index.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../support/in-process/test-node.ts'
 import { outputOf } from '../command-output.ts'
 
 // The commands for rollouts, against a real node.
@@ -14,7 +14,7 @@ const RULES = {
 }
 
 const nodes = nodesToClose()
-let node: WeirNode
+let node: TestNode
 let admin: string
 
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { createNode } from '../../../src/index.ts'
+import { startTestNode } from '../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 import { outputOf } from '../command-output.ts'
 
@@ -67,7 +67,7 @@ test('without a log, the nodes say what they have stored, refused checks include
     join(folder, `${day}.minutes`),
     lines.map((line) => JSON.stringify(line)).join('\n'),
   )
-  const node = await createNode({ rules: RULES, usageFolder: folder })
+  const node = await startTestNode({ rules: RULES, usageFolder: folder })
   const admin = await node.listenAdmin('127.0.0.1:0')
   const [exit, json = ''] = await suggest('--rule', 'login', '--admin', admin, '--json')
   await node.close()
@@ -81,7 +81,7 @@ test('without a log, the nodes say what they have stored, refused checks include
 
 test('keys that were used lately have their texts, although only hashes are stored', async () => {
   for (let life = 0; life < 2; life++) {
-    const node = await createNode({ rules: RULES, usageFolder: folder })
+    const node = await startTestNode({ rules: RULES, usageFolder: folder })
     const admin = await node.listenAdmin('127.0.0.1:0')
     for (let sent = 0; sent < 3; sent++) await node.check({ rule: 'login', key: 'acme' })
     const [, json = ''] = await suggest('--rule', 'login', '--admin', admin, '--json')
@@ -107,7 +107,7 @@ test('nodes say which limits stay, which small key is unusual, and where minutes
   )
   const limits = [{ rate: '9/m' }, { rate: '500/d' }]
   const rules = { version: 1, rules: [{ name: 'login', limits }] }
-  const node = await createNode({ rules, usageFolder: folder })
+  const node = await startTestNode({ rules, usageFolder: folder })
   const admin = await node.listenAdmin('127.0.0.1:0')
   const lines = await suggest('--rule', 'login', '--admin', admin, '--since', '7d')
   await node.close()

@@ -1,8 +1,8 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { outputOf } from '../command-output.ts'
 import { applyCommands, commandsIn, predictionsIn } from './suggested-commands.ts'
@@ -11,7 +11,7 @@ const { folder } = temporaryFolder()
 const nodes = nodesToClose()
 
 /** Sends checks, and returns how many are refused. */
-type Traffic = (node: WeirNode) => Promise<number>
+type Traffic = (node: TestNode) => Promise<number>
 
 /**
  * One node stores the usage of the traffic. A second one suggests limits by it, gets them, and decides
@@ -23,7 +23,7 @@ async function followAdvice(file: object, traffic: Traffic) {
     usageFolder: mkdtempSync(join(folder, 'usage-')),
   }
   const startMs = Date.UTC(2026, 10, 21, 12)
-  const first = await createNode({ ...options, clock: { nowMs: () => startMs } })
+  const first = await startTestNode({ ...options, clock: { nowMs: () => startMs } })
   await traffic(first)
   await first.close()
   const second = await nodes.create({ ...options, clock: { nowMs: () => startMs + 600_000 } })
@@ -36,7 +36,7 @@ async function followAdvice(file: object, traffic: Traffic) {
   return { commands: commandsIn(lines), usage: JSON.parse(usage[1] ?? '') }
 }
 
-async function send(node: WeirNode, count: number, check: object = {}): Promise<number> {
+async function send(node: TestNode, count: number, check: object = {}): Promise<number> {
   let refused = 0
   for (let sent = 0; sent < count; sent++) {
     const answer = await node.check({ rule: 'api', key: 'a', ...check })

@@ -1,21 +1,21 @@
 import type { ClusterOptions } from '../../../src/base/options/cluster-options.ts'
 import { run } from '../../../src/cli/program.ts'
-import type { NodeOptions } from '../../../src/compose/node-options.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
+import type { TestNodeSettings } from '../../support/in-process/test-node.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { within } from '../../support/processes/real-node.ts'
 
 export interface RegionalNode {
-  readonly node: WeirNode
+  readonly node: TestNode
   readonly url: string
   readonly admin: string
 }
 
 /** Starts the nodes n1, n2 ... on loopback, and waits until they agree on the ring. */
 export async function startNodes(
-  rules: NodeOptions['rules'],
+  rules: TestNodeSettings['rules'],
   options: readonly ClusterOptions[],
 ): Promise<RegionalNode[]> {
   const clock = new PatientClock()
@@ -23,7 +23,7 @@ export async function startNodes(
   for (const [at, own] of options.entries()) {
     const seeds = nodes[0]?.node.peerAddresses ?? []
     const cluster = { listen: ['127.0.0.1:0'], seeds, ...own }
-    const node = await createNode({ name: `n${at + 1}`, rules, clock, cluster })
+    const node = await startTestNode({ name: `n${at + 1}`, rules, clock, cluster })
     const [url, admin] = [await node.listen('127.0.0.1:0'), await node.listenAdmin('127.0.0.1:0')]
     nodes.push({ node, url, admin })
   }

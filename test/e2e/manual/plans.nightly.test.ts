@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { freePort, isListening } from '../../../bench/harness/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import type { LimitUsage } from '../../../src/sdk/client/index.ts'
 import { weirLines } from '../../applications/weir-lines.ts'
 import {
@@ -15,6 +14,7 @@ import {
 } from '../../clients/python-package.ts'
 import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
@@ -102,7 +102,7 @@ const APPLICATIONS: readonly Application[] = [
 /** An application with its nodes. The tests begin on 14 February 2027. */
 class Api {
   readonly clock = new PatientClock()
-  readonly nodes: WeirNode[] = []
+  readonly nodes: TestNode[] = []
   #process: ChildProcess | undefined
   #output = ''
   #origin = ''
@@ -127,7 +127,7 @@ class Api {
     const { clock, nodes } = this
     const options = { rules: parse(example(PAGE, 'yaml')), clock }
     this.skipTo('2027-02-10')
-    const first = await createNode({ ...options, name: 'n1', cluster: {} })
+    const first = await startTestNode({ ...options, name: 'n1', cluster: {} })
     nodes.push(first)
     const urls = [await first.listen('127.0.0.1:0')]
     for (const [key, cost] of Object.entries(EARLIER_USE).filter(([, used]) => used > 0)) {
@@ -137,7 +137,7 @@ class Api {
     this.skipTo('2027-02-14')
     const cluster = { seeds: first.peerAddresses }
     for (const name of ['n2', 'n3']) {
-      const node = await createNode({ ...options, name, cluster })
+      const node = await startTestNode({ ...options, name, cluster })
       nodes.push(node)
       urls.push(await node.listen('127.0.0.1:0'))
     }

@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { parse } from 'yaml'
 import { freePort, isListening } from '../../../bench/harness/program.ts'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { sendJson } from '../../support/http/json-requests.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { compileRecipes, RECIPE_RULES } from '../../support/manual/recipes.ts'
 import { ToyProvider } from '../../support/manual/toy-provider.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -62,7 +62,7 @@ type Headers = Record<string, string>
 /** Servers, each with the application of the recipes and a sidecar. */
 class Servers {
   readonly clock = new PatientClock()
-  readonly #sidecars: WeirNode[] = []
+  readonly #sidecars: TestNode[] = []
   readonly #applications: Program[] = []
   readonly #urls: string[] = []
   #turn = 0
@@ -74,10 +74,10 @@ class Servers {
       rules: parse(RECIPE_RULES.Express.replace('100/m }', '100/d }')),
       clock: this.clock,
     }
-    const first = await createNode({ ...options, name: 'n1', cluster: {} })
+    const first = await startTestNode({ ...options, name: 'n1', cluster: {} })
     const cluster = { seeds: first.peerAddresses }
     this.#sidecars.push(first)
-    if (count === 2) this.#sidecars.push(await createNode({ ...options, name: 'n2', cluster }))
+    if (count === 2) this.#sidecars.push(await startTestNode({ ...options, name: 'n2', cluster }))
     for (const sidecar of this.#sidecars) {
       await within(PATIENCE_MS, async () => reachedMembers(sidecar.cluster()) === count)
       const port = await freePort()

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { parse } from 'yaml'
-import { createNode } from '../../../src/index.ts'
+import { startTestNode } from '../../support/in-process/test-node.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { PageShell } from '../../support/manual/page-shell.ts'
 
@@ -25,7 +25,7 @@ async function start() {
   })
   onTestFinished(() => void vi.useRealTimers())
   const shell = await PageShell.open()
-  const node = await createNode({
+  const node = await startTestNode({
     rules: parse(example('docs/tasks/plans.md', 'yaml')),
     clock: { nowMs: () => Date.now() },
     usageFolder: join(shell.files.folder, 'usage'),

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
-import type { NodeOptions } from '../../../src/index.ts'
 import { bucketOf } from '../../support/envoy/quotas/quota-client.ts'
 import { exchange, limitOf, SOON, startQuotaNode } from '../../support/envoy/quotas/quota-node.ts'
 import { RateLimitClient } from '../../support/envoy/rate-limit-client.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../support/in-process/test-node.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 // Envoy sees the same counts as every other client, and its quotas end with their reason.
@@ -17,7 +17,7 @@ function rulesWith(limit: { readonly rate: string }) {
   return { version: 1, rules: [{ name: 'api', match, key: '{descriptor.user}', limits: [limit] }] }
 }
 
-async function start(options: NodeOptions) {
+async function start(options: TestNodeSettings) {
   const started = await startQuotaNode(options)
   nodes.push(started.node)
   const client = new RateLimitClient(started.rls)
@@ -51,7 +51,7 @@ test('the call that makes a debt says when it is paid', async () => {
 })
 
 /** An Envoy that has reported the whole of 100/d, and 7 denied requests. */
-async function usedUp(options: Partial<NodeOptions> = {}) {
+async function usedUp(options: Partial<TestNodeSettings> = {}) {
   const started = await start({ rules: rulesWith({ rate: '100/d' }), ...options })
   const envoy = started.connect()
   expect(await exchange(envoy, ann)).toMatchObject({ burst: 100 })

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { createNode } from '../../../src/index.ts'
+import { startTestNode } from '../../support/in-process/test-node.ts'
 
 const RULES = [{ name: 'a', limits: [{ rate: '10/d' }] }]
 const USER = { id: 7, name: 'ann', password: 'secret' }
@@ -9,7 +9,7 @@ const objectOf = (properties: object) => ({ type: 'object', properties })
 
 describe.for(['app', 'admin'] as const)('a route that a program adds to node.%s', (name) => {
   async function server(): Promise<FastifyInstance> {
-    const node = await createNode({ rules: RULES })
+    const node = await startTestNode({ rules: RULES })
     onTestFinished(() => node.close())
     return node[name]
   }

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, test } from 'vitest'
-import type { WeirNode } from '../../../src/index.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../support/in-process/test-node.ts'
 import { Authority } from '../../support/network/certificates.ts'
 import { RedisClient } from '../../support/redis/redis-client.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -16,7 +16,7 @@ const api = { name: 'api', limits: LIMITS, limits_from_request: true }
 const web = { ...api, name: 'web' }
 const plain = { name: 'plain', limits: LIMITS }
 
-async function connectTo(node: WeirNode, address = '127.0.0.1:0'): Promise<RedisClient> {
+async function connectTo(node: TestNode, address = '127.0.0.1:0'): Promise<RedisClient> {
   return RedisClient.open(await node.listenRedis(address))
 }
 

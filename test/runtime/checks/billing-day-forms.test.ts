@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { createNode } from '../../../src/index.ts'
 import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import { outputOf } from '../../cli/command-output.ts'
+import { startTestNode } from '../../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 
 const limits = [{ rate: '100/month' }]
@@ -23,7 +23,7 @@ const rules = {
 
 async function start() {
   const clock = { nowMs: () => Date.UTC(2026, 2, 5) }
-  const node = await createNode({ rules, clock })
+  const node = await startTestNode({ rules, clock })
   onTestFinished(() => node.close())
   return node
 }

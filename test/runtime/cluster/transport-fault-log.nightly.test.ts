@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
-import { createNode } from '../../../src/index.ts'
+import { startTestNode } from '../../support/in-process/test-node.ts'
 import { until } from '../../support/network/libp2p-transports.ts'
 
 test('a node with another secret is named as the probable cause of a failed handshake', async () => {
@@ -15,7 +15,7 @@ test('a node with another secret is named as the probable cause of a failed hand
     const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${name.repeat(32)}\n`
     writeFileSync(secretFile, secret, { mode: 0o600 })
     const rules = [{ name: 'r', limits: [{ rate: { count: 1, periodMs: 1_000 }, burst: 1 }] }]
-    return createNode({ name, rules, log, cluster: { secretFile, seeds } })
+    return startTestNode({ name, rules, log, cluster: { secretFile, seeds } })
   }
   const first = await start('aa', [])
   const second = await start('bb', first.peerAddresses)

@@ -1,8 +1,12 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createNode, type NodeOptions, type WeirNode } from '../../../src/index.ts'
 import { runDoctorChecks } from '../../../src/insight/health/doctor-checks.ts'
+import {
+  startTestNode,
+  type TestNode,
+  type TestNodeSettings,
+} from '../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
 
 // A mistake at one start destroys nothing on disk.
@@ -13,18 +17,18 @@ const QUOTA = { name: 'api', limits: [{ rate: '1000/month' }] }
 const OTHER_RULES = { rules: [{ name: 'other', limits: [{ rate: '5/h' }] }] }
 
 /** The files of one node. `run` starts it, lets `work` use it, and stops it. */
-function dataDirectory(usual: Partial<NodeOptions> = {}) {
+function dataDirectory(usual: Partial<TestNodeSettings> = {}) {
   const { folder, write } = folderOfTest()
   const files = { snapshotFile: join(folder, 'snapshot'), limitsFile: join(folder, 'limits.log') }
   async function run<Result>(
-    work: (node: WeirNode) => Promise<Result>,
-    options: Partial<NodeOptions> = {},
+    work: (node: TestNode) => Promise<Result>,
+    options: Partial<TestNodeSettings> = {},
   ): Promise<Result> {
     const defaults = { ...files, rules: [QUOTA], ...at(NOW_MS) }
-    const node = await createNode({ ...defaults, ...usual, ...options })
+    const node = await startTestNode({ ...defaults, ...usual, ...options })
     return work(node).finally(() => node.close())
   }
-  function withKey(digit: string): Partial<NodeOptions> {
+  function withKey(digit: string): Partial<TestNodeSettings> {
     const key = `/key/swarm/psk/1.0.0/\n/base16/\n${digit.repeat(64)}\n`
     return { cluster: { secretFile: write(`${digit}.key`, key), listen: [] } }
   }
@@ -37,21 +41,21 @@ function at(nowMs: number) {
 }
 
 function use(cost: number, keys = ['ann']) {
-  return async (node: WeirNode) => {
+  return async (node: TestNode) => {
     for (const key of keys) await node.check({ rule: 'api', key, cost })
   }
 }
 
 /** The different numbers of tokens that the keys have left. */
 function remaining(keys = ['ann']) {
-  return async (node: WeirNode) => {
+  return async (node: TestNode) => {
     const answers = await Promise.all(keys.map((key) => node.check({ rule: 'api', key, cost: 0 })))
     return [...new Set(answers.map((answer) => ('remaining' in answer ? answer.remaining : -1)))]
   }
 }
 
 function block(keys: readonly string[]) {
-  return async ({ admin }: WeirNode) => {
+  return async ({ admin }: TestNode) => {
     for (const key of keys) {
       const payload = { rule: 'api', key, limits: [{ rate: '0/s' }] }
       const answer = await admin.inject({ method: 'POST', url: '/api/v1/rate-limits', payload })
@@ -61,14 +65,14 @@ function block(keys: readonly string[]) {
 }
 
 function blocked(keys: readonly string[]) {
-  return async (node: WeirNode) => {
+  return async (node: TestNode) => {
     const answers = await Promise.all(keys.map((key) => node.check({ rule: 'api', key })))
     return answers.filter((answer) => answer.type === 'answer' && !answer.allowed).length
   }
 }
 
 /** What the doctor and the metric of the alert say about the files. */
-async function reports({ admin }: WeirNode) {
+async function reports({ admin }: TestNode) {
   const checks = runDoctorChecks((await admin.inject('/api/v1/status')).json())
   const metric = /^rate_limiter_damaged_files (\d+)$/m.exec((await admin.inject('/metrics')).body)
   return [checks.find(({ check }) => check === 'files')?.result, Number(metric?.[1])]
@@ -168,7 +172,7 @@ test('blocks of hashed keys apply if a bit changes in the name of their secret',
 
 test('a bucket of 100 in 30 days under fair has 10 left after 90, a restart or a restore', async () => {
   const rules = [{ name: 'api', limits: [{ rate: '100/30d' }], on_partition: 'fair' as const }]
-  const passing = async (node: WeirNode) => 30 - (await blocked(Array(30).fill('ann'))(node))
+  const passing = async (node: TestNode) => 30 - (await blocked(Array(30).fill('ann'))(node))
   // At each of these times, another part of a slice has passed.
   for (const nowMs of [0, 1, 2, 3].map((days) => NOW_MS + days * DAY_MS)) {
     const { run } = dataDirectory({ rules, ...at(nowMs) })

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { WeirNode } from '../../../src/index.ts'
 import { rateLimit } from '../../../src/sdk/middleware/express.ts'
 import { rateLimit as plugin } from '../../../src/sdk/middleware/fastify.ts'
 import { openClient, serveHttp } from '../../support/http/test-servers.ts'
 import { nodesToClose } from '../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { within } from '../../support/processes/real-node.ts'
 import { createFastify, serveFastify } from './apps.ts'
@@ -18,11 +18,11 @@ const RULES = [
 
 const nodes = nodesToClose()
 
-function startNode(): Promise<WeirNode> {
+function startNode(): Promise<TestNode> {
   return nodes.create({ rules: { version: 1, rules: RULES } })
 }
 
-async function startClient(node: WeirNode) {
+async function startClient(node: TestNode) {
   return openClient(await node.listen('127.0.0.1:0'), { onFailure: 'closed' })
 }
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { PROBLEMS } from '../../../src/protocols/server/problem.ts'
 import { anyCodePoint } from '../../support/any-code-point.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { mutated, mutations } from './mutation.ts'
 import type { Target } from './target.ts'
 
@@ -86,7 +86,7 @@ const posted = fc.oneof(
 /** Changes of the text itself: a piece of it is left out. */
 const cut = fc.option(fc.tuple(fc.nat(), fc.nat(3)), { freq: 4 })
 
-let opened: Promise<WeirNode> | undefined
+let opened: Promise<TestNode> | undefined
 
 /** Whatever is posted to a data server. */
 export const BODIES: Target<Posted> = {
@@ -98,7 +98,7 @@ export const BODIES: Target<Posted> = {
     return { path, body: text.slice(0, at) + text.slice(at + left[1]) }
   }),
   async judge({ path, body }) {
-    opened ??= createNode({ rules: RULES, keysMax: 1_000 })
+    opened ??= startTestNode({ rules: RULES, keysMax: 1_000 })
     const { app } = await opened
     const shared = Object.getOwnPropertyNames(Object.prototype).join()
     const headers = { 'content-type': 'application/json' }

@@ -1,6 +1,10 @@
 import { afterAll, afterEach } from 'vitest'
-import { createNode, type NodeOptions, type WeirNode } from '../../../src/index.ts'
 import { PatientClock } from '../patient-clock.ts'
+import { startTestNode, type TestNode, type TestNodeSettings } from './test-node.ts'
+
+interface Closable {
+  close(): Promise<void>
+}
 
 /**
  * Keeps the nodes that the tests of a file open. They begin to close when their test ends, and the
@@ -9,19 +13,19 @@ import { PatientClock } from '../patient-clock.ts'
  */
 export function nodesToClose() {
   const clock = new PatientClock()
-  const nodes: WeirNode[] = []
+  const nodes: Closable[] = []
   const closing: Promise<void>[] = []
   afterEach(() => {
     closing.push(...nodes.splice(0).map((node) => node.close()))
   })
   afterAll(() => Promise.all(closing))
-  function push<Node extends WeirNode>(node: Node): Node {
+  function push<Node extends Closable>(node: Node): Node {
     nodes.push(node)
     return node
   }
   /** Without another `clock`, all nodes have the same `PatientClock`. */
-  async function create(options: NodeOptions): Promise<WeirNode> {
-    return push(await createNode({ clock, ...options }))
+  async function create(options: TestNodeSettings): Promise<TestNode> {
+    return push(await startTestNode({ clock, ...options }))
   }
   return { push, create }
 }

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createNode, type WeirNode } from '../../../src/index.ts'
 import { isTracingConfigured, readCollector } from '../../../src/telemetry/tracing/collector.ts'
 import { openTracing } from '../../../src/telemetry/tracing/open-tracing.ts'
 import { RateLimitClient } from '../../support/envoy/rate-limit-client.ts'
+import { startTestNode, type TestNode } from '../../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import { PatientClock } from '../../support/patient-clock.ts'
 import { within } from '../../support/processes/real-node.ts'
@@ -26,7 +26,7 @@ const RULES = [
 ]
 
 let collector: TraceCollector
-const nodes: WeirNode[] = []
+const nodes: TestNode[] = []
 
 beforeEach(async () => {
   collector = new TraceCollector()
@@ -45,9 +45,9 @@ async function startNode(
   name: string,
   seeds?: readonly string[],
   log = pino({ level: 'silent' }),
-): Promise<WeirNode> {
+): Promise<TestNode> {
   const cluster = seeds === undefined ? false : { seeds, gossipIntervalMs: 100 }
-  const node = await createNode({
+  const node = await startTestNode({
     clock,
     name,
     rules: RULES,
@@ -70,7 +70,7 @@ async function closeNodes(): Promise<void> {
   await Promise.all(nodes.splice(0).map((node) => node.close()))
 }
 
-async function check(node: WeirNode, key: string, headers: Record<string, string>) {
+async function check(node: TestNode, key: string, headers: Record<string, string>) {
   const body = { rule: 'login', key }
   return (
     await node.app.inject({ method: 'POST', url: '/v1/check', headers, payload: body })
@@ -111,7 +111,7 @@ describe('a traced check', () => {
     const first = await startNode('n1', [])
     const second = await startNode('n2', first.peerAddresses)
     // Until both know each other as members, they may disagree on the owner.
-    const hasJoined = (node: WeirNode) => {
+    const hasJoined = (node: TestNode) => {
       const { members } = node.cluster()
       return members.length === 2 && members.every(({ state }) => state === 'active')
     }

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
-import type { WeirNode } from '../../../../src/index.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
 
@@ -36,7 +36,7 @@ interface Row {
 }
 
 const nodes = nodesToClose()
-let node: WeirNode
+let node: TestNode
 let admin: string
 let terminal: RecordedTerminal
 

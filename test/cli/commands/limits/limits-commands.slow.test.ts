@@ -2,9 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
-import type { WeirNode } from '../../../../src/index.ts'
 import { startScripted } from '../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../../support/in-process/test-node.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
 
@@ -20,7 +20,7 @@ const RULES = {
 
 const { folder, write } = temporaryFolder()
 const nodes = nodesToClose()
-let node: WeirNode
+let node: TestNode
 let admin: string
 let terminal: RecordedTerminal
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
-import { createNode, type WeirNode } from '../../../../src/index.ts'
+import { startTestNode, type TestNode } from '../../../support/in-process/test-node.ts'
 import { example } from '../../../support/manual/page-examples.ts'
 import { PatientClock } from '../../../support/patient-clock.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
@@ -19,11 +19,11 @@ const RULES = {
 
 const { write } = temporaryFolder()
 const clock = new PatientClock()
-let node: WeirNode
+let node: TestNode
 let admin: string
 
 beforeAll(async () => {
-  node = await createNode({ clock, name: 'solo', rules: RULES })
+  node = await startTestNode({ clock, name: 'solo', rules: RULES })
   admin = await node.listenAdmin('127.0.0.1:0')
 })
 afterAll(() => node.close())

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { run } from '../../../../src/cli/program.ts'
-import type { NodeOptions } from '../../../../src/index.ts'
 import type { QuotaList } from '../../../../src/insight/allotments/cluster-quotas.ts'
 import { bucketOf } from '../../../support/envoy/quotas/quota-client.ts'
 import { exchange, SOON, startQuotaNode } from '../../../support/envoy/quotas/quota-node.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../../support/temporary-folder.ts'
 import { RecordedTerminal } from '../../recorded-terminal.ts'
 
@@ -18,7 +18,7 @@ const PER_USER = {
 const rules = { version: 1, rules: [PER_USER, { name: 'other', limits: [{ rate: '1/s' }] }] }
 const nodes = nodesToClose()
 
-async function start(options: Partial<NodeOptions> = {}) {
+async function start(options: Partial<TestNodeSettings> = {}) {
   const started = await startQuotaNode({ rules, ...options })
   nodes.push(started.node)
   const list = async (...words: string[]): Promise<QuotaList> => {

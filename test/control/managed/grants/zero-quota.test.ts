@@ -4,9 +4,9 @@ import { GrantEditor } from '../../../../src/control/managed/grants/grant-editor
 import type { GrantRequest } from '../../../../src/control/managed/grants/grant-period.ts'
 import { listGrants } from '../../../../src/control/managed/grants/grant-view.ts'
 import { limitsText } from '../../../../src/control/managed/views/limits-text.ts'
-import { createNode } from '../../../../src/index.ts'
 import { RecordedTerminal } from '../../../cli/recorded-terminal.ts'
 import { DisklessCluster } from '../../../support/backups/diskless-cluster.ts'
+import { startTestNode } from '../../../support/in-process/test-node.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 // Plans without included requests, on complete nodes in virtual time.
@@ -88,7 +88,7 @@ test('after the renewal, the plan blocks again, and its invoice has what the gra
 })
 
 test('a reload from 0/month to 0/s blocks a key with a grant', async () => {
-  const node = await createNode({ rules: plain(ZERO) })
+  const node = await startTestNode({ rules: plain(ZERO) })
   onTestFinished(() => node.close())
   const payload = { ...ACME, id: 'payment-1', amount: 20 }
   await node.admin.inject({ method: 'POST', url: '/api/v1/grants', payload })

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../../../../bench/harness/weir-process.ts'
 import { generatePreSharedKey } from '../../../../cluster/libp2p/security/pre-shared-key.ts'
-import { createNode } from '../../../../src/compose/create-node.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
+import { startTestNode } from '../../../support/in-process/test-node.ts'
 import { PATIENCE_MS } from '../../../support/patience.ts'
 import { type RealNode, startNode, within } from '../../../support/processes/real-node.ts'
 import { peerRequest, REQUESTS, visit } from './visitors.ts'
@@ -88,7 +88,7 @@ export class AgingNode {
 
   /** A node with a new identity joins, checks new keys, and leaves. */
   async hostPeer(): Promise<void> {
-    const peer = await createNode({
+    const peer = await startTestNode({
       name: `pod-${this.#newKey()}`,
       rules: this.#files.rules,
       keysMax: 1_000,

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
-import type { NodeOptions } from '../../../../src/index.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../../support/in-process/test-node.ts'
 import { folderOfTest } from '../../../support/temporary-folder.ts'
 
 const nodes = nodesToClose()
 
 /** The hash that a node logs when it refuses the key `acme`. */
-async function loggedHash(options: Partial<NodeOptions> = {}): Promise<string> {
+async function loggedHash(options: Partial<TestNodeSettings> = {}): Promise<string> {
   const lines: string[] = []
   const log = pino({}, { write: (line) => lines.push(line) })
   const rules = [{ name: 'api', limits: [{ rate: '1/d' }] }]

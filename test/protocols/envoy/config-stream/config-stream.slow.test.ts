@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { ServerCredentials } from '@grpc/grpc-js'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
-import type { NodeOptions } from '../../../../src/index.ts'
 import { decodeConfig } from '../../../../src/protocols/envoy/config-stream/config-message.ts'
 import { parseConfigServerUrl } from '../../../../src/protocols/envoy/config-stream/config-server.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
@@ -15,6 +14,7 @@ import {
 import { RateLimitClient } from '../../../support/envoy/rate-limit-client.ts'
 import { bookOf } from '../../../support/in-process/book-of.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../../support/in-process/test-node.ts'
 import { Authority } from '../../../support/network/certificates.ts'
 
 const limitOf = (requests_per_unit: number, domain = 'shop') => ({
@@ -36,7 +36,7 @@ async function startServer(): Promise<{ server: ConfigServer; url: string }> {
   return { server, url: `xds://127.0.0.1:${await server.listen(port)}` }
 }
 
-async function startNode(options: Omit<NodeOptions, 'rules'>) {
+async function startNode(options: Omit<TestNodeSettings, 'rules'>) {
   const node = await nodes.create({ rules: [], ...options })
   const client = new RateLimitClient(await node.listenRls('127.0.0.1:0'))
   onTestFinished(() => client.close())

@@ -2,7 +2,6 @@ import { pino } from 'pino'
 import { describe, expect, test } from 'vitest'
 import { ALLOTMENT_MS, ALLOTMENTS_MAX } from '../../../../cluster/regions/resource-limits.ts'
 import { ASSIGNMENT_SECONDS } from '../../../../src/core/node/allotments/envoy-bucket.ts'
-import type { NodeOptions } from '../../../../src/index.ts'
 import { bucketOf, type QuotaClient } from '../../../support/envoy/quotas/quota-client.ts'
 import { encodeReport } from '../../../support/envoy/quotas/quota-messages.ts'
 import {
@@ -14,6 +13,7 @@ import {
 } from '../../../support/envoy/quotas/quota-node.ts'
 import { postCheck } from '../../../support/http/http-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../../support/in-process/test-node.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
 const RULES = `
@@ -85,7 +85,7 @@ const rules = write('rules.yaml', RULES)
 const rlsConfig = write('edge.yaml', CONFIG)
 const nodes = nodesToClose()
 
-async function start(options: Partial<NodeOptions> = {}) {
+async function start(options: Partial<TestNodeSettings> = {}) {
   const started = await startQuotaNode({ rules, rlsConfig, ...options })
   nodes.push(started.node)
   const scrape = async () => (await started.node.admin.inject('/metrics')).body

@@ -1,7 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
-import { createNode } from '../../../../src/index.ts'
 import { parseRulesValue } from '../../../../src/rules/loading/load.ts'
 import { uncountedAnswer } from '../../../../src/runtime/checks/rule-evaluator.ts'
 import { registerAdaptiveMetrics } from '../../../../src/telemetry/metrics/adaptive-metrics.ts'
@@ -17,6 +16,7 @@ import {
   registerStartProblem,
 } from '../../../../src/telemetry/metrics/start-metrics.ts'
 import { buildServers, postCheck, RULES } from '../../../support/http/http-servers.ts'
+import { startTestNode } from '../../../support/in-process/test-node.ts'
 
 const BOOK = parseRulesValue(RULES)
 
@@ -345,7 +345,7 @@ test('inexact answers are counted, with the highest overshoot that they allow', 
 })
 
 test('adjustments are counted by action, and the checks of reservations also as checks', async () => {
-  const node = await createNode({ rules: EVERY_WAY, clock: { nowMs: () => 1_700_000_000_000 } })
+  const node = await startTestNode({ rules: EVERY_WAY, clock: { nowMs: () => 1_700_000_000_000 } })
   const post = async (url: string, body: object, server = node.app) =>
     (await server.inject({ method: 'POST', url, payload: body })).json()
   const job = { rule: 'jobs', key: 'a' }

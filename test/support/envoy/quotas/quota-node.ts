@@ -1,8 +1,8 @@
 import { expect, onTestFinished } from 'vitest'
 import { ALLOTMENT_MS } from '../../../../cluster/regions/resource-limits.ts'
-import { createNode, type NodeOptions } from '../../../../src/index.ts'
 import type { BucketAction, BucketId } from '../../../../src/protocols/envoy/quota-protocol.ts'
 import { outputOf } from '../../../cli/command-output.ts'
+import { startTestNode, type TestNodeSettings } from '../../in-process/test-node.ts'
 import { PatientClock } from '../../patient-clock.ts'
 import { QuotaClient, type ReportedUsage } from './quota-client.ts'
 
@@ -17,9 +17,9 @@ export function bucketWith(...texts: readonly string[]): BucketId {
 }
 
 /** A node in this process that issues shares at once. The caller closes `node`. */
-export async function startQuotaNode(options: NodeOptions) {
+export async function startQuotaNode(options: TestNodeSettings) {
   const clock = new PatientClock()
-  const node = await createNode({ name: 'solo', clock, ...options })
+  const node = await startTestNode({ name: 'solo', clock, ...options })
   const any = '127.0.0.1:0'
   const [rls, url, admin] = [
     await node.listenRls(any),

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { RESERVATION_MS_MAX } from '../../../../../src/core/limiter/adjustments/settlement.ts'
-import type { NodeOptions } from '../../../../../src/index.ts'
 import { nodesToClose } from '../../../../support/in-process/nodes-to-close.ts'
+import type { TestNodeSettings } from '../../../../support/in-process/test-node.ts'
 
 const START_MS = 1_700_000_000_000
 
@@ -16,7 +16,7 @@ function start(limits: readonly object[] = [{ rate: '10/h', burst: 10 }]) {
   return startWith({ version: 1, rules: [{ name: 'jobs', limits }] })
 }
 
-async function startWith(rules: NodeOptions['rules']) {
+async function startWith(rules: TestNodeSettings['rules']) {
   const { app, admin } = await nodes.create({
     rules,
     clock: { nowMs: () => nowMs },

@@ -1,6 +1,5 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { createNode } from '../../../../../src/index.ts'
 import {
   BATCH_BODY_BYTES_MAX,
   BATCH_CHECKS_MAX,
@@ -8,6 +7,7 @@ import {
   FIELD_ERRORS_MAX,
 } from '../../../../../src/protocols/server/resource-limits.ts'
 import { buildServers, postCheck } from '../../../../support/http/http-servers.ts'
+import { startTestNode } from '../../../../support/in-process/test-node.ts'
 import { PatientClock } from '../../../../support/patient-clock.ts'
 
 /** All kinds of answers, with different answers for some keys of the same rule. */
@@ -106,7 +106,7 @@ describe('many keys of one rule', () => {
 
   test('have a delay if the rule shapes traffic', async () => {
     const limits = [{ rate: '10/s', burst: 3, algorithm: 'leaky-bucket' }]
-    const node = await createNode({
+    const node = await startTestNode({
       clock: new PatientClock(),
       rules: { rules: [{ name: 'work', limits }] },
     })
