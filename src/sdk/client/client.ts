@@ -13,9 +13,9 @@ import type {
 import type { KeysAnswer } from './keys-answer.ts'
 import type { Priority } from './priority.ts'
 
-/** One check. */
-export interface Check<Key extends Id = string> {
-  readonly rule: string
+/** One check. `Rule`: the names of the rules, if the compiler knows them. */
+export interface Check<Key extends Id = string, Rule extends string = string> {
+  readonly rule: Rule
   /** Who is limited: text or an id. If it is empty or has more than 256 bytes, its SHA-256 is sent. */
   readonly key: Key
   /**
@@ -45,28 +45,34 @@ export interface Check<Key extends Id = string> {
 }
 
 /** Tokens or permits that return. */
-export interface Refund extends Check<Id> {
+export interface Refund<Rule extends string = string> extends Check<Id, Rule> {
   /** Milliseconds since the answer of the check. It says which permit returns: an expired one frees no other. */
   readonly ageMs?: number | undefined
 }
 
 /** One rule of a joint check, with its own key and cost. */
-export type Step<Key extends Id = string> = Omit<Check<Key>, 'compare' | 'maxWaitMs' | 'usage'>
+export type Step<Key extends Id = string, Rule extends string = string> = Omit<
+  Check<Key, Rule>,
+  'compare' | 'maxWaitMs' | 'usage'
+>
 
 /** Several rules with one verdict: all steps take their tokens, or none does. */
-export interface StepsCheck<Key extends Id = string> extends Pick<Check, 'maxWaitMs' | 'usage'> {
+export interface StepsCheck<Key extends Id = string, Rule extends string = string>
+  extends Pick<Check, 'maxWaitMs' | 'usage'> {
   /** 1 to 8 steps. No two of them have the same rule and key. */
-  readonly all: readonly Step<Key>[]
+  readonly all: readonly Step<Key, Rule>[]
 }
 
 /** The same check for many keys of one rule. */
-export interface KeysCheck extends Omit<Check, 'key' | 'compare' | 'maxWaitMs' | 'usage'> {
+export interface KeysCheck<Rule extends string = string>
+  extends Omit<Check<string, Rule>, 'key' | 'compare' | 'maxWaitMs' | 'usage'> {
   /** 1 to 1,000 keys. */
   readonly keys: readonly Id[]
 }
 
 /** A question about keys of one rule. A key's own values have precedence over those for all keys. */
-export interface UsageQuestion extends Pick<Check, 'rule' | 'descriptors' | 'limits'> {
+export interface UsageQuestion<Rule extends string = string>
+  extends Pick<Check<string, Rule>, 'rule' | 'descriptors' | 'limits'> {
   /** Up to 1,000 keys. */
   readonly keys: readonly (Id | Pick<Check<Id>, 'key' | 'descriptors' | 'limits'>)[]
   /** Also shows what blocked keys have used, under the limits that they have without the block. */
@@ -74,7 +80,8 @@ export interface UsageQuestion extends Pick<Check, 'rule' | 'descriptors' | 'lim
 }
 
 /** A check whose cost is an estimate. */
-export interface ReserveCheck extends Omit<Check<Id>, 'compare' | 'maxWaitMs'> {
+export interface ReserveCheck<Rule extends string = string>
+  extends Omit<Check<Id, Rule>, 'compare' | 'maxWaitMs'> {
   /** Milliseconds in which you will settle it, 1 to 3,600,000. Default: an hour. */
   readonly forMs?: number | undefined
   /**
@@ -85,7 +92,8 @@ export interface ReserveCheck extends Omit<Check<Id>, 'compare' | 'maxWaitMs'> {
 }
 
 /** A joint check whose costs are estimates. One reservation settles all its steps. */
-export type ReserveStepsCheck = StepsCheck<Id> & Pick<ReserveCheck, 'forMs'>
+export type ReserveStepsCheck<Rule extends string = string> = StepsCheck<Id, Rule> &
+  Pick<ReserveCheck, 'forMs'>
 
 /** The actual cost of a reservation. */
 export interface Settlement {
@@ -96,12 +104,15 @@ export interface Settlement {
 }
 
 /** The actual costs of a reservation with several steps. */
-export interface StepsSettlement extends Pick<Settlement, 'reservation'> {
+export interface StepsSettlement<Rule extends string = string>
+  extends Pick<Settlement, 'reservation'> {
   /**
    * Tokens that were used, by the name of the rule. A step that is not named keeps its reserved
    * cost, but its permits return.
    */
-  readonly costs: Readonly<Record<string, number>>
+  readonly costs: string extends Rule
+    ? Readonly<Record<string, number>>
+    : { readonly [Name in Rule]?: number }
 }
 
 export interface CallOptions {
@@ -128,21 +139,21 @@ export interface CallOptions {
  * All methods throw `WeirRequestError` for an error of the caller, and the reason of the signal if
  * it is aborted.
  */
-export interface Client {
+export interface Client<Rule extends string = string> {
   /**
    * How many checks `onFailure` has decided since the client was created. When a node answers again, the
    * client adds them to its metric `rate_limiter_client_failures_total`.
    */
   readonly failureCount: number
   /** Decides one check. If no node responds within `deadlineMs`, `onFailure` answers. */
-  check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer>
+  check(check: Check<Id, Rule> | StepsCheck<Id, Rule>, options?: CallOptions): Promise<ClientAnswer>
   /**
    * Like `check`, but resolves when the work may start. Calls wait in the order of their arrival. It
    * is denied as soon as its turn cannot come within `maxWaitMs`, and then takes nothing. Answers
    * within `maxWaitMs` plus `deadlineMs`.
    */
   slot(
-    check: (Check<Id> | StepsCheck<Id>) & { readonly maxWaitMs: number },
+    check: (Check<Id, Rule> | StepsCheck<Id, Rule>) & { readonly maxWaitMs: number },
     options?: CallOptions,
   ): Promise<ClientAnswer>
   /**
@@ -150,7 +161,7 @@ export interface Client {
    * invalid check has an error in place of its answer.
    */
   checkAll(
-    checks: readonly (Check<Id> | StepsCheck<Id>)[],
+    checks: readonly (Check<Id, Rule> | StepsCheck<Id, Rule>)[],
     options?: CallOptions,
   ): Promise<BatchAnswer[]>
   /**
@@ -158,29 +169,32 @@ export interface Client {
    * field of the answer is a list with one element for each key, in their order. If any key is
    * invalid, none is counted.
    */
-  checkKeys(check: KeysCheck, options?: CallOptions): Promise<KeysAnswer>
+  checkKeys(check: KeysCheck<Rule>, options?: CallOptions): Promise<KeysAnswer>
   /**
    * Like `check`, for work whose cost is known only afterwards: takes an estimate, which `settle`
    * corrects.
    */
-  reserve(check: ReserveCheck | ReserveStepsCheck, options?: CallOptions): Promise<ReserveAnswer>
+  reserve(
+    check: ReserveCheck<Rule> | ReserveStepsCheck<Rule>,
+    options?: CallOptions,
+  ): Promise<ReserveAnswer>
   /**
    * Returns the tokens that were not needed, or takes the missing ones, even above the limit. Only
    * the first settlement of a reservation counts, so this can always be repeated. Returns undefined
    * if nothing was reserved.
    */
   settle(
-    settlement: Settlement | StepsSettlement,
+    settlement: Settlement | StepsSettlement<Rule>,
     options?: CallOptions,
   ): Promise<SettledReservation | FailedAdjustment | undefined>
   /** What keys have used of each limit. It changes nothing. `onFailure` does not apply. */
-  usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer>
+  usage(question: UsageQuestion<Rule>, options?: CallOptions): Promise<UsageAnswer>
   /** Returns tokens, never above the burst. The answer is the state of the key afterwards. */
-  refund(check: Refund, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  refund(check: Refund<Rule>, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Takes tokens, even above the limit. The answer is the state of the key afterwards. */
-  penalty(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment>
+  penalty(check: Check<Id, Rule>, options?: CallOptions): Promise<Decided | FailedAdjustment>
   /** Says how a service has answered, for a rule with `adapt`. Returns whether a node has it. */
-  report(report: LoadReport, options?: CallOptions): Promise<boolean>
+  report(report: LoadReport & { readonly rule: Rule }, options?: CallOptions): Promise<boolean>
   /** Counts a request whose proxy the application does not trust, for the next report to a node. */
   noteUntrustedProxy?(): void
   /**
