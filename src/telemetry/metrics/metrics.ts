@@ -68,11 +68,14 @@ export interface VersionedRules extends CountedRules {
   readonly definition?: Pick<RulesDefinition, 'descriptorLimits'>
 }
 
-/** A metric with all its series. */
-export interface MetricValues {
+export interface MetricFamily {
   readonly name: string
   readonly help: string
   readonly type: string
+}
+
+/** A metric with all its series. */
+export interface MetricValues extends MetricFamily {
   readonly samples: readonly {
     readonly name: string
     readonly labels: Readonly<Partial<Record<string, string | number>>>
@@ -244,6 +247,16 @@ export class Metrics {
       }))
       return { name, help, type: `${type}`, samples }
     })
+  }
+
+  get families(): readonly MetricFamily[] {
+    const metrics = this.#prometheus.getMetricsAsArray()
+    return metrics.map(({ name, help, type }) => ({ name, help, type: `${type}` }))
+  }
+
+  /** The series of one metric, in the form of prom-client. */
+  async valuesOf(name: string): Promise<readonly object[]> {
+    return (await this.#prometheus.getSingleMetric(name)?.get())?.values ?? []
   }
 
   get contentType(): string {
