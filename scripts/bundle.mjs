@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { build } from 'rolldown'
 import { minifySync } from 'rolldown/utils'
+import { builtins, NO_MODULE_CACHE, replacedModules, withoutLookups } from './bundle-portable.mjs'
 import { compiledValidators } from './bundle-validators.mjs'
 import { replaceFiles } from './replace-files.mjs'
 
@@ -55,16 +56,32 @@ const forNode = {
   cwd: root,
   platform: 'node',
   tsconfig: false,
-  // Native code stays a package. Both are optional. The wrappers of rate-limiter-flexible accept only
-  // classes of the application's own copy.
-  external: ['@resvg/resvg-js', 'msgpackr-extract', 'rate-limiter-flexible'],
+  // Native code stays an optional package. The wrappers of rate-limiter-flexible accept only classes of
+  // the application's own copy.
+  external: ['@resvg/resvg-js', 'rate-limiter-flexible'],
+  transform: { define: NO_MODULE_CACHE },
   // Otherwise each module begins with a comment, which makes the npm package 23 kB larger.
   experimental: { attachDebugInfo: 'none' },
   write: false,
   logLevel: 'warn',
 }
 
-const validators = compiledValidators(forNode)
+// The script of the live page, which the admin listener serves.
+const page = await build({
+  cwd: root,
+  input: { page: 'ui/main.ts' },
+  platform: 'browser',
+  tsconfig: false,
+  write: false,
+  output: { minify: true },
+  logLevel: 'warn',
+})
+
+const builtIn = replacedModules({
+  'src/base/release.ts': `export const currentRelease = () => '${manifestIn(root).version}'`,
+  'src/protocols/http/routes/insight/page-files.ts': `export const PAGE_FILES = ${JSON.stringify(pageFiles())}`,
+})
+const plugins = [http, builtins, withoutLookups, builtIn, compiledValidators(forNode)]
 
 /** Nodes keep their source text in memory, and editors read the comments of the types. */
 const comments = { jsdoc: false }
@@ -73,7 +90,7 @@ const program = await build({
   ...forNode,
   input: { main: 'src/cli/main.ts', ...libraryEntries() },
   output: { comments },
-  plugins: [http, validators, smallCharts, oneByte, { name: 'fonts', generateBundle: addFonts }],
+  plugins: [...plugins, smallCharts, oneByte, { name: 'fonts', generateBundle: addFonts }],
 })
 
 // Jest has its own `require`, which cannot load ES modules. Node takes those by `module-sync`.
@@ -104,24 +121,10 @@ const workers = await Promise.all(
     build({
       ...forNode,
       input,
-      plugins: [http, validators],
+      plugins,
       output: { codeSplitting: false, comments, minify: shortVariables },
     }),
   ),
-)
-
-// The live page, which the admin listener serves from this folder.
-const page = await build({
-  cwd: root,
-  input: { page: 'ui/main.ts' },
-  platform: 'browser',
-  tsconfig: false,
-  write: false,
-  output: { minify: true },
-  logLevel: 'warn',
-})
-const styles = ['theme', 'page', 'cluster', 'keys', 'demo'].map((name) =>
-  readFileSync(join(root, `ui/styles/${name}.css`)),
 )
 
 const packages = packagesIn([program, commonJs, ...workers, page])
@@ -134,12 +137,6 @@ replaceFiles(
     ...contentsOf(program),
     ...contentsOf(commonJs),
     ...workers.flatMap(contentsOf),
-    ...contentsOf(page).map(([path, content]) => [`ui/${path}`, content]),
-    ...['index.html', 'icon.svg'].map((name) => [
-      `ui/${name}`,
-      readFileSync(join(root, 'ui', name)),
-    ]),
-    ['ui/style.css', Buffer.concat(styles)],
     ['THIRD-PARTY-LICENSES.txt', licenceTexts(packages)],
     ...componentFiles(packages),
   ]),
@@ -147,6 +144,22 @@ replaceFiles(
 
 function contentsOf({ output }) {
   return output.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source])
+}
+
+/** See `PageFiles`. */
+function pageFiles() {
+  const read = (path) => readFileSync(join(root, 'ui', path), 'utf8')
+  const styles = ['theme', 'page', 'cluster', 'keys', 'demo'].map((it) => read(`styles/${it}.css`))
+  const font = (weight) =>
+    readFileSync(join(FONT, `files/inter-latin-${weight}-normal.woff2`), 'base64')
+  return {
+    'index.html': [read('index.html'), 'utf8'],
+    'page.js': [page.output[0].code, 'utf8'],
+    'style.css': [styles.join(''), 'utf8'],
+    'icon.svg': [read('icon.svg'), 'utf8'],
+    'inter-400.woff2': [font(400), 'base64'],
+    'inter-700.woff2': [font(700), 'base64'],
+  }
 }
 
 /** The sources of what programs can import, by the names of their files in the bundle. */

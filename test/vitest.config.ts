@@ -26,6 +26,7 @@ const PATIENT = [
   'alerts',
   'budgets',
   'build',
+  'bundlers',
   'changed-limits',
   'config-stream',
   'count-failed',

@@ -30,7 +30,7 @@ export class WorkerPool {
   constructor(threads: number) {
     if (threads <= 1) return
     for (let started = 0; started < threads; started++) {
-      const worker = new Worker(threadModule(new URL('./worker.js', import.meta.url)), {
+      const worker = new Worker(threadModule('./worker.js', import.meta.url), {
         resourceLimits: WORKER_LIMITS,
       })
       this.#threads.push(worker)

@@ -56,7 +56,7 @@ async function isLarge(rules: string): Promise<boolean> {
 async function runWorker(job: RulesJob): Promise<RulesJobResult | undefined> {
   let worker: Worker | undefined
   try {
-    worker = new Worker(threadModule(new URL('./rules-worker.js', import.meta.url)), {
+    worker = new Worker(threadModule('./rules-worker.js', import.meta.url), {
       workerData: job,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
     })

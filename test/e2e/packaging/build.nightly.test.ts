@@ -83,7 +83,7 @@ test('a build that fails leaves the command as it was', async () => {
 test('two builds at once leave a command that works, and it is never missing', async () => {
   const program = await startProgram()
   write('src/text.ts', "export const text = 'second'")
-  const builds = ['dist/bin/main.js', 'dist/bin/ui/index.html'].map(buildAndWatch)
+  const builds = ['dist/bin/main.js', 'dist/bin/THIRD-PARTY-LICENSES.txt'].map(buildAndWatch)
   const success = { code: 0, wasMissing: false }
   expect(await Promise.all(builds)).toEqual([success, success])
   expect(await program.finish()).toBe('loading\nfirst\n')

@@ -76,7 +76,7 @@ describe('the packed package', () => {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name).slice(installed.length + 1))
     const shipped =
-      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/components\/(bom|.+\/package)\.json|dist\/bin\/fonts\/.+\.woff2?|dist\/bin\/ui\/.+\.(html|css|svg)|package\.json|LICENSE|(README|CHANGELOG)\.md|docs\/(?!internals).+\.(md|json|svg|png))$/
+      /^(dist\/bin\/.+\.c?js|dist\/types\/.+\.d\.ts|dist\/types\/package\.json|dist\/bin\/components\/(bom|.+\/package)\.json|dist\/bin\/fonts\/.+\.woff2?|package\.json|LICENSE|(README|CHANGELOG)\.md|docs\/(?!internals).+\.(md|json|svg|png))$/
     expect(files.filter((file) => !shipped.test(file))).toEqual([licences])
     expect(files).toContain('LICENSE')
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([])

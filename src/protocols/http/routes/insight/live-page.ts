@@ -1,18 +1,18 @@
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify'
 import { problem } from '../../../server/problem.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { failedPrecondition } from '../../preconditions.ts'
+import type { PageFiles } from './page-files.ts'
 
-/** By path: a file beside the built command, and its media type. */
+/** By path: the name of a file, and its media type. */
 const FILES = {
-  '/': ['ui/index.html', 'text/html; charset=utf-8'],
-  '/ui/page.js': ['ui/page.js', 'text/javascript; charset=utf-8'],
-  '/ui/style.css': ['ui/style.css', 'text/css; charset=utf-8'],
-  '/ui/icon.svg': ['ui/icon.svg', 'image/svg+xml'],
-  '/ui/inter-400.woff2': ['fonts/inter-latin-400-normal.woff2', 'font/woff2'],
-  '/ui/inter-700.woff2': ['fonts/inter-latin-700-normal.woff2', 'font/woff2'],
+  '/': ['index.html', 'text/html; charset=utf-8'],
+  '/ui/page.js': ['page.js', 'text/javascript; charset=utf-8'],
+  '/ui/style.css': ['style.css', 'text/css; charset=utf-8'],
+  '/ui/icon.svg': ['icon.svg', 'image/svg+xml'],
+  '/ui/inter-400.woff2': ['inter-400.woff2', 'font/woff2'],
+  '/ui/inter-700.woff2': ['inter-700.woff2', 'font/woff2'],
 } as const
 
 /** The page runs only its own scripts, talks only to this server, and cannot be in a frame. */
@@ -47,29 +47,30 @@ interface PageFile {
 }
 
 export interface LivePageOptions {
-  /** The folder of the built command. */
-  readonly folder?: URL
+  /** Default: those of the build, which are loaded when the page is first opened. */
+  readonly files?: PageFiles
 }
 
 /** The live page. It contains no data: it asks the API for them, with the token of its user. */
-export const livePageRoutes: FastifyPluginCallback<LivePageOptions> = (
-  app,
-  { folder = new URL('.', import.meta.url) },
-  done,
-) => {
-  for (const [url, [path, type]] of Object.entries(FILES)) {
-    addFile(app, url, new URL(path, folder), type)
+export const livePageRoutes: FastifyPluginCallback<LivePageOptions> = (app, { files }, done) => {
+  for (const [url, [name, type]] of Object.entries(FILES)) {
+    addFile(app, url, () => loadPageFile(name, files), type)
   }
   done()
 }
 
-function addFile(app: FastifyInstance, url: string, source: URL, type: string): void {
+function addFile(
+  app: FastifyInstance,
+  url: string,
+  load: () => Promise<PageFile | undefined>,
+  type: string,
+): void {
   let file: PageFile | undefined
   app.route({
     method: ['GET', 'HEAD'],
     url,
     handler: async (request, reply) => {
-      const found = file ?? (await readPageFile(source))
+      const found = file ?? (await load())
       if (found === undefined) return sendProblem(reply, NOT_BUILT)
       file = found
       reply.headers({ ...HEADERS, etag: `"${found.tag}"` })
@@ -79,18 +80,14 @@ function addFile(app: FastifyInstance, url: string, source: URL, type: string): 
   })
 }
 
-/** The page is missing if another program has bundled Weir, or if Weir runs from its sources. */
 const NOT_BUILT = problem(
   'not_found',
-  'The live page is not beside the code of this node: run the built command, after `npm run build`.',
+  'This node runs from the sources, without the live page: run the built command, after `npm run build`.',
 )
 
-async function readPageFile(source: URL): Promise<PageFile | undefined> {
-  try {
-    const content = await readFile(source)
-    return { content, tag: createHash('sha256').update(content).digest('base64url') }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
+async function loadPageFile(name: string, given?: PageFiles): Promise<PageFile | undefined> {
+  const file = (given ?? (await import('./page-files.ts')).PAGE_FILES)[name]
+  if (file === undefined) return undefined
+  const content = Buffer.from(...file)
+  return { content, tag: createHash('sha256').update(content).digest('base64url') }
 }

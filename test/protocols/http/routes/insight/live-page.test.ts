@@ -1,17 +1,10 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import Fastify from 'fastify'
 import { expect, test } from 'vitest'
 import { livePageRoutes } from '../../../../../src/protocols/http/routes/insight/live-page.ts'
 import { buildServers } from '../../../../support/http/http-servers.ts'
-import { temporaryFolder } from '../../../../support/temporary-folder.ts'
-
-const { folder, write } = temporaryFolder()
-write('ui/index.html', '<!doctype html>')
 
 const server = Fastify()
-server.register(livePageRoutes, { folder: pathToFileURL(`${folder}/`) })
+server.register(livePageRoutes, { files: { 'index.html': ['<!doctype html>', 'utf8'] } })
 
 test('the page runs only its own scripts and cannot be in a frame', async () => {
   const { statusCode, headers, body } = await server.inject('/')
@@ -29,16 +22,6 @@ test('a browser that has the page does not get it again', async () => {
     const again = await server.inject({ url: '/', headers: { 'if-none-match': field } })
     expect([again.statusCode, again.body, again.headers.etag]).toEqual([304, '', etag])
   }
-})
-
-test('a file that could not be read is tried again', async () => {
-  const path = join(folder, 'ui/icon.svg')
-  mkdirSync(path)
-  expect((await server.inject('/ui/icon.svg')).statusCode).toBe(500)
-  rmSync(path, { recursive: true })
-  expect((await server.inject('/ui/icon.svg')).statusCode).toBe(404)
-  writeFileSync(path, '<svg/>')
-  expect((await server.inject('/ui/icon.svg')).body).toBe('<svg/>')
 })
 
 test('a node without the files of the page says so', async () => {
