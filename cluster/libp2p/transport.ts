@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { Message, PrivateKey } from '@libp2p/interface'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { isFullMesh } from '../membership/cluster-mode.ts'
@@ -12,6 +13,7 @@ import {
   advertisedAddresses,
   findListenAddress,
   formatPeerAddress,
+  isLoopback,
   type PeerAddress,
   parsePeerAddress,
   parsePeerListenAddress,
@@ -102,6 +104,12 @@ export interface Libp2pTransport extends Transport, Discovery {
    * Complete multiaddrs under which peers can reach this node, with actual ports and `/p2p/<id>`.
    */
   readonly addresses: readonly string[]
+  /** The same for processes on this machine. Unlike `addresses`, they are always those of the sockets. */
+  readonly localAddresses: readonly string[]
+  /** Dials a node once, unless it is known. `addresses`: its `localAddresses`. */
+  discover(addresses: readonly string[]): void
+  /** Takes the connection of a peer that has arrived at another port. */
+  adopt(socket: Socket): void
   /** Whether the node was started with seeds, and one may lead to another node. */
   readonly hasOtherSeed: boolean
   /** Whether a node that has started is among the refused links. */
@@ -200,6 +208,7 @@ interface AdapterOptions extends Omit<Libp2pTransportOptions, 'announce' | 'seed
 class Libp2pAdapter implements Libp2pTransport {
   readonly self: NodeId
   readonly #node: Libp2pNode
+  readonly #sharedPort: SharedPort
   readonly #keys: AcceptedKeys
   readonly #gater: ConnectionGater
   readonly #onFault: OnFault
@@ -225,6 +234,7 @@ class Libp2pAdapter implements Libp2pTransport {
     const { node, sharedPort, silentPeers, self, keys, gater, onFault } = dependencies
     this.self = self
     this.#node = node
+    this.#sharedPort = sharedPort
     this.#keys = keys
     this.#gater = gater
     this.#onFault = onFault
@@ -335,14 +345,34 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   get addresses(): readonly string[] {
+    const hasOwn = this.#announce.length > 0
+    return this.#withOwnId(hasOwn ? this.#announce : advertisedAddresses(this.#listening))
+  }
+
+  get localAddresses(): readonly string[] {
+    const loopback = this.#listening.filter(isLoopback)
+    return this.#withOwnId(loopback.length > 0 ? loopback : this.#listening)
+  }
+
+  get #listening(): PeerAddress[] {
     const listening = this.#node.services.listening.current()
-    const addresses =
-      this.#announce.length > 0
-        ? this.#announce
-        : advertisedAddresses(listening.map((address) => parsePeerAddress(address.toString())))
+    return listening.map((address) => parsePeerAddress(address.toString()))
+  }
+
+  #withOwnId(addresses: readonly PeerAddress[]): string[] {
     return addresses
       .slice(0, MEMBER_ADDRESSES_MAX)
       .map((address) => formatPeerAddress({ ...address, peer: this.self }))
+  }
+
+  discover(addresses: readonly string[]): void {
+    if (this.#listener === undefined || this.#stopping !== undefined) return
+    const [{ peer } = {}] = addresses.map(parsePeerAddress)
+    if (peer !== undefined) this.#knownPeers.onDiscovered(peer, addresses)
+  }
+
+  adopt(socket: Socket): void {
+    this.#sharedPort.adopt(socket)
   }
 
   attach(listener: TransportListener): void {

@@ -3,7 +3,7 @@ import cluster from 'node:cluster'
 import { extname } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { flagName, formatOption } from '../base/options/option-text.ts'
+import { flagName, formatOption, variableName } from '../base/options/option-text.ts'
 import { isSea } from '../base/runtime.ts'
 import { CommandError, EXIT_CODES } from '../base/terminal/exit-code.ts'
 import type { ServerOptions } from '../compose/options/option-table.ts'
@@ -42,7 +42,7 @@ export function spawnNode(
  * with this process.
  */
 export function forkWorkerNode(
-  options: Partial<ServerOptions> & Pick<ServerOptions, 'name'>,
+  { secret, ...options }: Partial<ServerOptions> & Pick<ServerOptions, 'name'>,
   variables: EnvironmentVariables,
 ): ChildNode {
   const args = Object.entries(options).map(
@@ -50,7 +50,10 @@ export function forkWorkerNode(
   )
   const [exec, ...others] = [...SERVE_ARGUMENTS, ...args]
   cluster.setupPrimary({ exec, args: others, stdio: [...STDIO] })
-  const worker = cluster.fork(unsetOptions(variables))
+  const worker = cluster.fork({
+    ...unsetOptions(variables),
+    [variableName('secret')]: secret ?? undefined,
+  })
   // `node:cluster` repeats the error that `exited` reports. Without a listener it would be thrown
   // and end this process with all workers.
   worker.on('error', () => undefined)

@@ -106,7 +106,8 @@ async function addServerOptions(program: Command): Promise<void> {
   )
   const serve = program.commands.find((command) => command.name() === 'serve')
   for (const name of OPTION_NAMES) {
-    const { placeholder, summary, preset } = OPTIONS[name]
+    const { placeholder, summary, preset, isSecret } = OPTIONS[name]
+    if (isSecret) continue
     const description = `${summary} (default: ${describeDefault(name)})`
     const value = preset === undefined ? `<${placeholder}>` : `[${placeholder}]`
     serve?.addOption(new Option(`${flagName(name)} ${value}`, description).preset(preset))

@@ -1,22 +1,21 @@
+import { describeUnsupportedRuntime } from '../base/runtime.ts'
+import { embedNode } from './embedded/embed-node.ts'
+import { inNext } from './embedded/next.ts'
 import type { NodeOptions } from './node-options.ts'
-import { startNode } from './start-node.ts'
-import { toWeirNode } from './to-weir-node.ts'
 import type { WeirNode } from './weir-node.ts'
 
-// Applications compile the types of all that this file exports. So `startNode`, whose types reach
+// Applications compile the types of all that this file exports. So `embedNode`, whose types reach
 // into the servers and their libraries, has a file of its own.
 
 /**
- * Starts a node in this process.
+ * Starts a node in this process. Resolves when it has the counts of the other nodes, or after `startWaitMs`.
+ * Call `close` at shutdown, so that it hands its counts over.
  *
- * @throws RulesError if the rules are invalid. Error if an option is unknown or missing, or if an
- * address, a key file or an identity cannot be used. Nothing is left running then.
+ * @throws RulesError if the rules are invalid. Error if an option is not valid, or if an address, the
+ * cluster key or the data directory cannot be used. Nothing is left running then.
  */
 export async function createNode(options: NodeOptions): Promise<WeirNode> {
-  let node: WeirNode | undefined
-  await startNode(options, (runs) => {
-    node = toWeirNode(runs)
-    return options.beforeJoin?.(node)
-  })
-  return node as WeirNode
+  const unsupported = describeUnsupportedRuntime(process.versions)
+  if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
+  return inNext(options, embedNode) ?? embedNode(options)
 }

@@ -11,13 +11,13 @@ import {
   readEnvoySettings,
 } from '../protocols/envoy/settings.ts'
 import type { ConfigSource } from '../rules/envoy/config-source.ts'
-import type { NodeOptions } from './node-options.ts'
+import type { NodeSettings } from './node-settings.ts'
 
 /** How long a starting node waits for the server's first configuration. Later, calls are errors. */
 const FIRST_CONFIG_WAIT_MS = 5_000
 
 /** @throws Error if a setting or the URL of the server is not valid */
-export function readNodeSettings(options: NodeOptions): EnvoySettings {
+export function readSettingsForEnvoy(options: NodeSettings): EnvoySettings {
   const areLimitsSent = configServerOf(options) !== undefined
   return { ...readEnvoySettings(options.rlsSettings ?? {}), areLimitsSent }
 }
@@ -29,7 +29,7 @@ export function readNodeSettings(options: NodeOptions): EnvoySettings {
  * @throws Error that names the unusable file
  */
 export async function openEnvoyConfig(
-  options: NodeOptions,
+  options: NodeSettings,
   settings: EnvoySettings,
   log: Logger,
 ): Promise<EnvoyConfig | undefined> {
@@ -68,7 +68,7 @@ async function receiveFirstConfig(
 
 /** Applies all configurations of the server, until it is closed. Undefined without a server. */
 export function followEnvoyConfig(
-  options: NodeOptions,
+  options: NodeSettings,
   reloader: RulesReloader,
   log: Logger,
 ): { close(): void } | undefined {

@@ -1,28 +1,47 @@
 import type { Logger } from 'pino'
-import {
-  assertCopies,
-  assertIgnoredEvidence,
-  assertNameAndKeysMax,
-  assertPlaceAndCapacity,
-  KEYS_MAX,
-} from '../base/options/assert-node-options.ts'
-import { assertOptions, type OptionSpec } from '../base/options/assert-options.ts'
-import { CLUSTER_OPTIONS, type ClusterOptions } from '../base/options/cluster-options.ts'
+import type { ClusterSettings } from '../base/options/cluster-settings.ts'
 import type { RulesSource } from '../control/reload/rules-reloader.ts'
 import type { EnvoyOptions } from '../protocols/envoy/config-stream/config-server.ts'
 import type { CertificateFiles, TlsListener } from '../protocols/server/auth/certificate.ts'
-import { parseTenantKey } from '../protocols/server/overload/tenant-key.ts'
 import type { WholeMode } from '../rules/book/rule-book.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
 import type { Clock } from '../runtime/timing/clock.ts'
+import type { ApplicationRegistry } from '../telemetry/metrics/application-registry.ts'
 import type { WeirNode } from './weir-node.ts'
 
 /** How a key is stored or logged. */
-export const KEY_FORMS = ['text', 'hash'] as const
-export type KeyForm = (typeof KEY_FORMS)[number]
+export type KeyForm = 'text' | 'hash'
+
+/** A list, or a text with commas between its items, as in a variable. */
+type List = readonly string[] | string | undefined
+
+/** How a node finds the other nodes. Addresses are `host:port` or multiaddrs. */
+export interface ClusterOptions
+  extends Omit<
+    ClusterSettings,
+    'seeds' | 'secret' | 'secretFile' | 'listen' | 'identityFile' | 'portOffsets' | 'hasSiblings'
+  > {
+  /**
+   * Where to look for other nodes, such as `api-peers:4001`. A name stands for all its addresses. The workers of PM2
+   * and `node:cluster` on one machine need no seeds.
+   */
+  readonly seeds?: List
+  /**
+   * The cluster key, which is the same on all nodes: a text from `openssl rand -hex 32`, or the content of a secret
+   * file. With seeds on other machines, this or `secretFile` is required.
+   */
+  readonly secret?: string | undefined
+  /** A file with the cluster key. The node reads it again when it changes. */
+  readonly secretFile?: string | undefined
+  /**
+   * Where to accept other nodes. `:4001` means all interfaces. Default: with a seed on another machine, its port on
+   * all interfaces. Otherwise loopback.
+   */
+  readonly listen?: List
+}
 
 export interface NodeOptions extends EnvoyOptions {
-  /** Shown in answers and logs. Default `weir`. */
+  /** Shown in answers and logs. Default: the name of the host. */
   readonly name?: string
   /** With `rlsConfig`, the list may be empty. */
   readonly rules: RulesSource
@@ -48,30 +67,36 @@ export interface NodeOptions extends EnvoyOptions {
    */
   readonly tenantKey?: string
   /**
-   * File that keeps the usage of slow limits when all nodes restart. Its folder must exist. Each
-   * node needs its own file. Default: no file, usage is kept only in memory.
+   * The folder that keeps quotas, limits that were set at run time and the node's identity while all nodes are
+   * stopped. With `none`, they live in the memory of the nodes. Default: `none`, but in production, rules with a
+   * quota require this option.
    */
-  readonly snapshotFile?: string
-  /**
-   * File that keeps the limits that were set at run time. Its folder must exist. Each node needs its
-   * own file. Default: no file, a restarted node gets them from the other nodes.
-   */
-  readonly limitsFile?: string
-  /**
-   * File that keeps what has happened in the cluster, for `weir events`. Its folder must exist. Each node
-   * needs its own file. Default: no file, it is kept only in memory.
-   */
-  readonly timelineFile?: string
-  /**
-   * Folder for what keys have used in the last 30 days, for `weir usage`. Each node needs its own. Default:
-   * none, and it is not stored.
-   */
-  readonly usageFolder?: string
-  /** The maximum size of this folder in MB. Default 16. */
+  readonly dataDir?: 'none' | (string & {}) | undefined
+  /** The maximum size of the history of usage in `dataDir`, in MB. Default 16. */
   readonly usageMb?: number
+  /** How long `createNode` waits for a node that is not ready, in milliseconds. Default 30000. */
+  readonly startWaitMs?: number | 'none'
+  /** How long `close` reports that the node is not ready before it leaves, in milliseconds. Default 0. */
+  readonly drainMs?: number
+  /** The answer to a check that the node cannot decide, such as one of an unknown rule. Default `closed`. */
+  readonly onFailure?: 'open' | 'closed'
+  /** How long a check may wait for other nodes, 1 to 60,000 milliseconds. Default 500. */
+  readonly deadlineMs?: number
+  /** The address for the live page, health, metrics and commands, such as `127.0.0.1:9090`. Default: none. */
+  readonly admin?: string | undefined
+  /** Addresses for the checks of other programs: `host:port` or `unix:/path`. Default: none. */
+  readonly listen?: List
+  /** The address for Envoy's rate limit protocol. Default: none. */
+  readonly rls?: string | undefined
+  /** The address for `/json` of envoyproxy/ratelimit, probes and metrics. Default: none. */
+  readonly rlsHttp?: string | undefined
+  /** An address that has only metrics and probes. Default: none. */
+  readonly rlsMetrics?: string | undefined
+  /** The address for Redis clients. Default: none. */
+  readonly redis?: string | undefined
   /**
    * Whether the limits of single keys are stored and sent to other nodes with the `text` of the key,
-   * or only with its `hash`, which needs `cluster.secretFile`. Default `text`.
+   * or only with its `hash`, which needs a cluster key. Default `text`.
    */
   readonly limitKeys?: KeyForm
   /** Whether the log names refused keys by their `hash` or their `text`. Default `hash`. */
@@ -99,11 +124,15 @@ export interface NodeOptions extends EnvoyOptions {
   /**
    * True if other workers of `node:cluster` use the same data listeners. Then only the admin
    * listener has metrics, and the process that starts the workers removes stale Unix sockets.
-   * Default: false.
+   * Default: true in a worker that has such a listener in its options.
    */
   readonly sharesDoors?: boolean
-  /** Default: silent. */
-  readonly log?: Logger
+  /** A logger with the methods of pino, such as that of Fastify. Default: lines of JSON on standard error. */
+  readonly log?: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'> | undefined
+  /** The lowest level that is logged, unless `log` has its own. Default `warn`. */
+  readonly logLevel?: 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent'
+  /** A registry of prom-client, which then also has the metrics of the node. Default: none. */
+  readonly registry?: ApplicationRegistry | undefined
   /** For the metric: the number of lines that could not be written to the log. Default: 0. */
   readonly lostLogLines?: () => number
   /**
@@ -117,97 +146,8 @@ export interface NodeOptions extends EnvoyOptions {
    */
   readonly beforeJoin?: (node: WeirNode) => void | Promise<void>
   /**
-   * `false`: the node counts alone, so each server admits the full limit. Absent: the same, with a
-   * warning in production.
+   * `false`: the node counts alone, so each process admits the full limit. Absent: only the workers of PM2 or
+   * `node:cluster` on this machine share their limits, with a warning in production.
    */
-  readonly cluster?: ClusterOptions | false
-}
-
-export const NODE_OPTIONS: OptionSpec<NodeOptions> = {
-  name: undefined,
-  rules: 'set it to the path of a rules file, or to a list of rules',
-  rlsConfig: undefined,
-  rlsConfigCa: undefined,
-  rlsConfigCert: undefined,
-  rlsConfigKey: undefined,
-  rlsConfigServerName: undefined,
-  rlsConfigNodeId: undefined,
-  rlsSettings: undefined,
-  clock: undefined,
-  keysMax: undefined,
-  headers: undefined,
-  mode: undefined,
-  trustedProxies: undefined,
-  clientAddressHeader: undefined,
-  tenantKey: undefined,
-  snapshotFile: undefined,
-  limitsFile: undefined,
-  timelineFile: undefined,
-  usageFolder: undefined,
-  usageMb: undefined,
-  limitKeys: undefined,
-  logKeys: undefined,
-  adminTokenFile: undefined,
-  dataTokenFile: undefined,
-  openAccess: undefined,
-  redisRule: undefined,
-  redisTokenFile: undefined,
-  tls: undefined,
-  tlsListeners: undefined,
-  sharesDoors: undefined,
-  log: undefined,
-  lostLogLines: undefined,
-  tracing: undefined,
-  beforeJoin: undefined,
-  cluster: undefined,
-}
-
-/** @throws Error if an option is unknown or missing, or has a value that cannot be used */
-export function assertNodeOptions(options: NodeOptions): void {
-  assertOptions('createNode', options, NODE_OPTIONS)
-  const { name = 'weir', keysMax = KEYS_MAX, cluster = false, tenantKey } = options
-  if (tenantKey !== undefined) assertTenantKey(tenantKey)
-  assertNameAndKeysMax(name, keysMax)
-  assertOpenAccess(options)
-  if (cluster !== false) {
-    assertOptions('cluster', cluster, CLUSTER_OPTIONS)
-    assertIgnoredEvidence(cluster)
-    assertCopies(cluster.copies)
-    assertPlaceAndCapacity(cluster)
-  }
-  assertLimitKeys(options.limitKeys, cluster !== false && cluster.secretFile !== undefined)
-}
-
-function assertOpenAccess({ openAccess = false, dataTokenFile }: NodeOptions): void {
-  // The text "false" of a variable must not open the node.
-  if (typeof openAccess !== 'boolean')
-    throw new Error('createNode: openAccess must be true or false')
-  if (openAccess && dataTokenFile !== undefined) {
-    throw new Error(
-      'createNode: openAccess admits every caller, and dataTokenFile only those with a token: remove one of the two',
-    )
-  }
-}
-
-function assertTenantKey(template: string): void {
-  try {
-    parseTenantKey(template)
-  } catch (cause) {
-    throw new Error(`createNode: tenantKey: ${(cause as Error).message}`, { cause })
-  }
-}
-
-/**
- * Hashes of keys need a secret. Without one, a short key could be found by hashing candidates.
- *
- * @throws Error if hashes are wanted and there is no secret, or the word is unknown
- */
-function assertLimitKeys(limitKeys: KeyForm | undefined, hasSecret: boolean): void {
-  if (limitKeys === undefined || limitKeys === 'text') return
-  const known = KEY_FORMS.join(' or ')
-  if (limitKeys !== 'hash') throw new Error(`limitKeys ${JSON.stringify(limitKeys)}: use ${known}`)
-  if (hasSecret) return
-  throw new Error(
-    'limitKeys "hash" needs cluster.secretFile: without a secret, everybody can find short keys by trying',
-  )
+  readonly cluster?: ClusterOptions | false | undefined
 }

@@ -3,6 +3,7 @@ import type { Logger } from 'pino'
 import type { Control } from '../control/open-control.ts'
 import type { Listeners } from '../protocols/listeners.ts'
 import type { Protocols } from '../protocols/open-protocols.ts'
+import type { Network } from '../runtime/cluster/open-network.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
 import type { Metrics } from '../telemetry/metrics/metrics.ts'
 
@@ -14,6 +15,7 @@ export interface Run {
   /** The same for all runs of a node. */
   readonly protocols: Protocols
   readonly peerAddresses: readonly string[]
+  readonly transport: Network['transport']
   /** Why the node must start again, if it must. */
   restartReason(): string | undefined
   renewCredentials(): Promise<void>

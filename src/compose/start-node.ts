@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
-import { KEYS_MAX } from '../base/options/assert-node-options.ts'
-import { describeUnsupportedRuntime } from '../base/runtime.ts'
+import { joinsCluster } from '../base/options/cluster-settings.ts'
+import { KEYS_MAX } from '../base/options/node-sizes.ts'
 import { openControl } from '../control/open-control.ts'
 import { type FirstRules, readFirstRules } from '../control/reload/rules-reloader.ts'
 import type { KeyHash } from '../core/limiter/key-hash.ts'
@@ -12,7 +12,6 @@ import { Shedding } from '../protocols/server/overload/shedding.ts'
 import { OVERLOAD_REQUESTS_MIN } from '../protocols/server/resource-limits.ts'
 import { Checks } from '../runtime/checks/checks.ts'
 import { UnprovenKey } from '../runtime/cluster/keyring/unproven-key.ts'
-import { LoneNodeWarning } from '../runtime/cluster/lone-node.ts'
 import { type Network, openNetwork } from '../runtime/cluster/open-network.ts'
 import { createCoreNode, hasPeerElsewhere } from '../runtime/create-core.ts'
 import { openRuntime } from '../runtime/open-runtime.ts'
@@ -22,36 +21,33 @@ import type { Metrics } from '../telemetry/metrics/metrics.ts'
 import { openRecorders } from '../telemetry/open-recorders.ts'
 import { type KeyBequest, KeyChanges } from './cluster-key/key-changes.ts'
 import { readStoredHashes } from './cluster-key/stored-hashes.ts'
-import { followEnvoyConfig, openEnvoyConfig, readNodeSettings } from './envoy-config.ts'
+import { followEnvoyConfig, openEnvoyConfig, readSettingsForEnvoy } from './envoy-config.ts'
 import { continueWithCounts, inheritLimits } from './inheritance.ts'
-import { assertNodeOptions, type NodeOptions } from './node-options.ts'
 import { NodeRuns, type Run } from './node-runs.ts'
 import type { NodeSettings } from './node-settings.ts'
 
-const loneNodeWarning = new LoneNodeWarning()
 const HAND_OVER_INCOMPLETE =
   'the nodes that stay have not confirmed all counts: keys lose theirs if their other replicas end, too. If a proxy carries the links of this node, let it end after Weir'
 
-/** What `weir serve` adds to the options of a node. */
-export interface OwnProcess {
+/** What the process around a node says about it. */
+export interface Host {
   /** Whether applications have waited long enough. */
   readonly isWaitOver?: (() => boolean) | undefined
   /** Whether the node also starts without its cluster key. */
   readonly mayLackKey?: boolean
+  /** Whether the process runs nothing but this node. */
+  readonly isOwnProcess?: boolean
 }
 
 /** Puts a node together. It looks for other nodes only after `beforeJoin`, so they do not notice if that fails. */
 export async function startNode(
   options: NodeSettings,
   beforeJoin?: (runs: NodeRuns) => void | Promise<void>,
-  ownProcess?: OwnProcess,
+  host: Host = {},
 ): Promise<NodeRuns> {
-  const unsupported = describeUnsupportedRuntime(process.versions)
-  if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
-  assertNodeOptions(options)
   const log = options.log ?? pino({ level: 'silent' })
-  const first = await openRun({ ...options, log, ownProcess }, async () =>
-    openNetwork(options.cluster, log, ownProcess?.mayLackKey, await readStoredHashes(options)),
+  const first = await openRun({ ...options, log, host }, async () =>
+    openNetwork(options.cluster, log, host.mayLackKey, await readStoredHashes(options)),
   )
   const runs = new NodeRuns(first, log)
   try {
@@ -60,14 +56,13 @@ export async function startNode(
     await runs.close()
     throw error
   }
-  loneNodeWarning.examine(options)
   runs.start()
   return runs
 }
 
-type RunOptions = NodeOptions & {
+type RunOptions = NodeSettings & {
   readonly log: Logger
-  readonly ownProcess: OwnProcess | undefined
+  readonly host: Host
   /** Absent in the first run. */
   readonly former?: {
     readonly protocols: Protocols
@@ -108,14 +103,13 @@ async function composeRun(
   opened: OpenComponents,
   keyBequest: KeyBequest | undefined,
 ): Promise<Run> {
-  const { name = 'weir', keysMax = KEYS_MAX, mode, log, former } = given
+  const { name = 'weir', keysMax = KEYS_MAX, mode, isWorker, log, former } = given
   const { clock = createWallClock(former?.rightTimeMs) } = given
-  const { isWaitOver, mayLackKey } = given.ownProcess ?? {}
+  const { isWaitOver, mayLackKey } = given.host
   const cluster = given.cluster || {}
-  const joinsCluster = (cluster.seeds ?? []).length > 0
 
   // Files are read first, so that an error in them is found before a port is opened.
-  const envoySettings = readNodeSettings(given)
+  const envoySettings = readSettingsForEnvoy(given)
   const envoy = former ? undefined : await openEnvoyConfig(given, envoySettings, log)
   const rules = former
     ? { ...former.rules, readOptions: { ...former.rules.readOptions, clock } }
@@ -129,10 +123,10 @@ async function composeRun(
   const network = opened.add(await openPeerPort())
   const { transport, hashSecrets, logSecret, reservationIds, joinProblems, lacksKey } = network
   const options = lacksKey ? withoutHashedFiles(given) : given
-  const unprovenKey = cluster.secretFile === undefined ? undefined : new UnprovenKey()
+  const unprovenKey =
+    (cluster.secret ?? cluster.secretFile) === undefined ? undefined : new UnprovenKey()
   const nowMs = Math.floor(clock.nowMs())
   const { hashKey } = hashSecrets
-  const isWorker = options.sharesDoors
   const core = createCoreNode(
     { name, book, transport, cluster, hashKey, keysMax, isWorker, onKey: unprovenKey?.onKey },
     nowMs,
@@ -161,7 +155,10 @@ async function composeRun(
 
   // Stored counts need the stored limits, so the snapshot is loaded after them.
   const control = opened.add(
-    await openControl({ runtime, recorders, rules, hashSecrets, joinsCluster, log }, options),
+    await openControl(
+      { runtime, recorders, rules, hashSecrets, joinsCluster: joinsCluster(cluster), log },
+      options,
+    ),
   )
   const snapshots = { driver, clock, metrics, log, hashSecrets }
   opened.add(await openSnapshots(options.snapshotFile, snapshots))
@@ -211,16 +208,20 @@ async function composeRun(
     return openRun(next, network.openAgain, keyChanges?.bequeath())
   }
   const actions = { restartReason, renewCredentials, close, openNext }
-  return { runtime, control, metrics, protocols, peerAddresses, ...actions }
+  return { runtime, control, metrics, protocols, peerAddresses, transport, ...actions }
 }
 
 function writesOf({ runtime }: RunParts) {
   return [...runtime.driver.core.replica.entries.versions.all()]
 }
 
-function openShedding({ tenantKey, ownProcess }: RunOptions, metrics: Metrics): Shedding {
+function openShedding({ tenantKey, host }: RunOptions, metrics: Metrics): Shedding {
   // In a program of the user, a few requests may cause the lag.
-  return new Shedding(metrics.rejectedRequests, tenantKey, ownProcess ? OVERLOAD_REQUESTS_MIN : 0)
+  return new Shedding(
+    metrics.rejectedRequests,
+    tenantKey,
+    host.isOwnProcess ? OVERLOAD_REQUESTS_MIN : 0,
+  )
 }
 
 /** Answers the last checks, and hands the counts over. `protocols`: absent if they serve a next run. */
@@ -241,7 +242,7 @@ async function leave(
   await setImmediate()
 }
 
-function credentialFiles(options: NodeOptions): CredentialFiles {
+function credentialFiles(options: NodeSettings): CredentialFiles {
   return {
     adminToken: options.adminTokenFile,
     dataToken: options.dataTokenFile,

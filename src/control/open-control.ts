@@ -28,7 +28,7 @@ export interface ControlDependencies {
   readonly log: Logger
 }
 
-/** See `NodeOptions`. */
+/** See `NodeSettings`. */
 export interface ControlOptions {
   readonly rules: RulesSource
   readonly limitsFile?: string

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { USAGE_MB } from '../base/options/assert-node-options.ts'
+import { USAGE_MB } from '../base/options/node-sizes.ts'
 import type { Control } from '../control/open-control.ts'
 import { changeEvents } from '../control/rollouts/change-events.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
@@ -27,7 +27,7 @@ export interface InsightDependencies
   readonly log: Logger
 }
 
-/** See `NodeOptions`. */
+/** See `NodeSettings`. */
 export interface InsightOptions {
   readonly usageFolder?: string
   readonly usageMb?: number

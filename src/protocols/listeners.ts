@@ -245,7 +245,7 @@ export class Listeners {
   /** Answers the requests in flight, and closes all servers. Call `drain` before. */
   async close(): Promise<void> {
     this.#isClosed = true
-    if (this.#listeningServers.length + this.#protocolServers.length > 0) await delay(DRAIN_MS)
+    if (this.#addressesForChecks.length > 0) await delay(DRAIN_MS)
     const servers = new Set([this.app, this.admin, ...this.#listeningServers])
     await Promise.all([
       ...[...servers].map((server) => closeServer(server)),

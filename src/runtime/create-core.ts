@@ -5,14 +5,14 @@ import { seededRandom } from '../../cluster/random.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../cluster/routing/resource-limits.ts'
 import { FANOUT, FORGET_AFTER_MS, GOSSIP_INTERVAL_MS } from '../../cluster/timing.ts'
 import type { Transport } from '../../cluster/transport.ts'
+import { ADDRESS_BYTES_MAX } from '../../cluster/wire/resource-limits.ts'
 import {
   INCARNATION_RANDOM_BITS,
   incarnationAt,
   type NodeId,
   startOfIncarnation,
 } from '../../crdt/node-id.ts'
-import { assertAddressLength } from '../base/options/assert-node-options.ts'
-import type { ClusterOptions } from '../base/options/cluster-options.ts'
+import { type ClusterSettings, joinsCluster } from '../base/options/cluster-settings.ts'
 import { withInternalRules } from '../core/limiter/adjustments/settlement.ts'
 import type { KeyHash, KeyListener } from '../core/limiter/key-hash.ts'
 import { Node } from '../core/node/node.ts'
@@ -24,7 +24,7 @@ interface CoreNodeOptions {
   readonly name: string
   readonly book: RuleBook
   readonly transport: (Transport & Pick<Libp2pTransport, 'addresses'>) | undefined
-  readonly cluster: ClusterOptions
+  readonly cluster: ClusterSettings
   readonly hashKey: KeyHash
   readonly onKey?: KeyListener | undefined
   readonly keysMax: number
@@ -40,7 +40,6 @@ export function createCoreNode(
 ): Node {
   const { name, book, transport, cluster, hashKey, keysMax } = options
   const { gossipIntervalMs = GOSSIP_INTERVAL_MS, fanout = FANOUT } = cluster
-  const joinsCluster = (cluster.seeds ?? []).length > 0
   const { zone = options.isWorker ? hostOf(name) : undefined } = cluster
   const described = { ...cluster, ...(zone && { zone }) }
   return new Node(
@@ -66,7 +65,7 @@ export function createCoreNode(
       ...(transport && {
         description: describeNode(book.version, described, { gossipIntervalMs, fanout }, hashKey),
       }),
-      joinsCluster,
+      joinsCluster: joinsCluster(cluster),
       allowedPeers: cluster.allowPeers?.length
         ? new Set(cluster.allowPeers as NodeId[])
         : undefined,
@@ -82,6 +81,14 @@ export function createCoreNode(
     },
     seededRandom(randomInt(2 ** 32)),
     nowMs,
+  )
+}
+
+function assertAddressLength(address: string): string {
+  const bytes = Buffer.byteLength(address)
+  if (bytes <= ADDRESS_BYTES_MAX) return address
+  throw new Error(
+    `address ${address} has ${bytes} bytes, and peers accept at most ${ADDRESS_BYTES_MAX}: advertise a shorter name or an IP address`,
   )
 }
 

@@ -8,7 +8,7 @@ import { TimelineRecorder } from './timeline/timeline-recorder.ts'
 import { openTracing } from './tracing/open-tracing.ts'
 import type { Tracing } from './tracing/tracing.ts'
 
-/** See `NodeOptions`. */
+/** See `NodeSettings`. */
 export interface RecorderOptions {
   readonly timelineFile?: string
   readonly lostLogLines?: () => number

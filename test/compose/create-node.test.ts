@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { describe, expect, test, vi } from 'vitest'
-import { createNode, type NodeOptions, RulesError } from '../../src/index.ts'
+import { describe, expect, test } from 'vitest'
+import { createNode, RulesError } from '../../src/index.ts'
 import { request } from '../rules/request.ts'
 import { postCheck } from '../support/http/http-servers.ts'
 import { bookOf } from '../support/in-process/book-of.ts'
@@ -20,21 +20,6 @@ const DEMO = [{ name: 'demo', limits: [{ rate: '100/s', burst: 100 }] }]
 function singleNode(options: Partial<TestNodeSettings> = {}): Promise<TestNode> {
   return nodes.create({ rules: DEMO, keysMax: 1_000, ...options })
 }
-
-test('createNode warns once in production that a node without a cluster counts alone', async () => {
-  vi.stubEnv('NODE_ENV', 'production')
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  try {
-    await singleNode({ cluster: false })
-    expect(warn).not.toHaveBeenCalled()
-    await singleNode()
-    await singleNode()
-    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('alone'), 'WeirWarning')
-  } finally {
-    vi.unstubAllEnvs()
-    warn.mockRestore()
-  }
-})
 
 describe('createNode', () => {
   test('uses the given clock: at 100/s, the 101st check waits 10 ms', async () => {
@@ -112,20 +97,6 @@ describe('createNode', () => {
       'did you mean "limits"?',
     )
   })
-})
-
-test.each([
-  [{ rule: DEMO }, 'createNode: unknown option "rule" (did you mean "rules"?)'],
-  [
-    undefined,
-    'createNode: missing option "rules": set it to the path of a rules file, or to a list of rules',
-  ],
-  [
-    { rules: DEMO, cluster: { seed: [] } },
-    'cluster: unknown option "seed" (did you mean "seeds"?)',
-  ],
-])('createNode reports an unknown or missing option: %j', async (options, message) => {
-  await expect(createNode(options as unknown as NodeOptions)).rejects.toThrow(message)
 })
 
 describe('a node', () => {
@@ -220,22 +191,6 @@ describe('a node in the same process', () => {
     })
   })
 
-  test('does not start with an invalid name or an invalid `keysMax`', async () => {
-    await expect(createNode({ rules: DEMO, name: '' })).rejects.toThrow('1 to 64')
-    await expect(createNode({ rules: DEMO, name: 'x'.repeat(65) })).rejects.toThrow('1 to 64')
-    await expect(createNode({ rules: DEMO, keysMax: 2 ** 45 })).rejects.toThrow(
-      'whole number from 1',
-    )
-  })
-
-  test('does not start with an invalid number of copies', async () => {
-    for (const copies of [1, 2.5, 17]) {
-      await expect(createNode({ rules: DEMO, cluster: { copies } })).rejects.toThrow(
-        `copies is ${copies}: use "auto", "all" or a whole number from 2 to 16`,
-      )
-    }
-  })
-
   test('rejects keys that are no strings: all numbers would be the same key', async () => {
     const node = await singleNode()
     const key = 1 as unknown as string
@@ -280,7 +235,7 @@ describe('a node with a snapshot file', () => {
   })
 
   test('does not start if the folder of the snapshot file does not exist', async () => {
-    const starting = createNode({ rules: DEMO, snapshotFile: '/nowhere/at/all/snapshot' })
+    const starting = singleNode({ snapshotFile: '/nowhere/at/all/snapshot' })
     await expect(starting).rejects.toThrow('cannot write snapshots to /nowhere/at/all: create')
   })
 })

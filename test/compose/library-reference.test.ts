@@ -1,26 +1,20 @@
-import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
-import { CLUSTER_OPTIONS } from '../../src/base/options/cluster-options.ts'
-import { NODE_OPTIONS } from '../../src/compose/node-options.ts'
+import { expect, expectTypeOf, test } from 'vitest'
+import { OPTION_PATHS } from '../../src/compose/embedded/read-options.ts'
+import type { OptionName } from '../../src/compose/options/option-table.ts'
+import type { ClusterOptions, NodeOptions } from '../../src/index.ts'
+import { inlineCodeOf } from '../support/manual/page-examples.ts'
 
-const textOf = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
-
-/** The options in the table whose first column has this header. */
-function documentedOptions(header: string): string[] {
-  const [, table = ''] = textOf('docs/reference/library.md').split(`| ${header} | meaning |\n`)
-  const [rows = ''] = table.split('\n\n')
-  return rows.split('\n').flatMap((row) => {
-    const [, names = ''] = row.split('|')
-    return [...names.matchAll(/`(\w+)`/g)].map(([, name = '']) => name)
-  })
-}
-
-test('the reference lists every option of a node, and no other', () => {
-  expect(documentedOptions('option').sort()).toEqual(Object.keys(NODE_OPTIONS).sort())
+test('the reference names each option of createNode that a server lacks, or has in another place', () => {
+  const ofServer = inlineCodeOf('docs/reference/options.md')
+  const ofLibrary = inlineCodeOf('docs/reference/library.md')
+  const isDocumented = (path: string) =>
+    ofLibrary.includes(path) || ofServer.includes(path.replace(/^cluster\.(?!name|listen)/, ''))
+  expect(OPTION_PATHS.filter((path) => !isDocumented(path))).toEqual([])
 })
 
-test('the reference lists every option of a cluster, and no other', () => {
-  expect(documentedOptions('option of `cluster`').sort()).toEqual(
-    Object.keys(CLUSTER_OPTIONS).sort(),
-  )
+test('the types have all options of a server', () => {
+  type Elsewhere = 'workers' | 'clusterName' | 'peerListen' | 'tlsCert' | 'tlsKey' | 'tlsClientCa'
+  expectTypeOf<
+    Exclude<OptionName, keyof NodeOptions | keyof ClusterOptions>
+  >().toEqualTypeOf<Elsewhere>()
 })

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createNode } from '../../src/index.ts'
+import { startTestNode } from '../support/in-process/test-node.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 
 const rules = [{ name: 'api', limits: [{ rate: '1/s' }], limits_from_request: true }]
@@ -20,8 +21,8 @@ test('only a node that has started writes its timeline', async () => {
   const { folder } = folderOfTest()
   const options = { rules, timelineFile: join(folder, 'timeline.json') }
   const snapshotFile = join(folder, 'missing', 'snapshot')
-  await expect(createNode({ ...options, snapshotFile })).rejects.toThrow('missing')
+  await expect(startTestNode({ ...options, snapshotFile })).rejects.toThrow('missing')
   expect(existsSync(options.timelineFile)).toBe(false)
-  await (await createNode(options)).close()
+  await (await startTestNode(options)).close()
   expect(existsSync(options.timelineFile)).toBe(true)
 })

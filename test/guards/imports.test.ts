@@ -25,7 +25,8 @@ describe('the library', () => {
     ['Envoy', /^src\/protocols\/envoy\/(?!settings|setting-values|config-stream\/config-server)/],
     ["Envoy's configuration", /^src\/rules\/envoy\//],
     ['Redis', /^src\/protocols\/redis\//],
-    ['libp2p', /^(libp2p|@libp2p|@chainsafe)/],
+    // The parsers of the options need the ids of peers.
+    ['libp2p', /^(libp2p|@libp2p(?!\/peer-id)|@chainsafe)/],
     ['OpenTelemetry', /^@opentelemetry\//],
     ['the command line', /^(src\/cli|sim)\//],
   ])('does not load %s before it is needed', (_, pattern) => {

@@ -70,10 +70,10 @@ export class KnownPeers {
     this.#dependencies.redialLoop.remove(peer)
   }
 
-  /** Called repeatedly for each peer on the local network, so one attempt at a time is enough. */
+  /** Called repeatedly for each peer on this machine or the local network, so one attempt at a time is enough. */
   onDiscovered(peer: NodeId, announced: readonly string[]): void {
     const { links, dialler, redialLoop, mayDial, onFault } = this.#dependencies
-    const key = `multicast ${peer}`
+    const key = `discovered ${peer}`
     if (redialLoop.has(key) || links.has(peer) || this.#peers.has(peer) || !mayDial(peer)) return
     const addresses = parsePeerAddresses(peer, announced, onFault)
     const attempt = async (signal: AbortSignal) => {

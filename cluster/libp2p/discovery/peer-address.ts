@@ -66,6 +66,17 @@ export function parsePeerListenAddress(text: string): readonly [PeerAddress, ...
   ]
 }
 
+/**
+ * The address of a further process, `offset` ports higher. Port 0 stays any free port. A peer id belongs to the
+ * first process, so it is removed.
+ */
+export function offsetPeerAddress(text: string, offset: number): string {
+  const [address, ...others] = parsePeerListenAddress(text)
+  if (offset === 0 || address.port === 0) return text
+  const port = address.port + offset
+  return others.length > 0 ? `:${port}` : formatPeerAddress({ ...address, port, peer: undefined })
+}
+
 function withExpectedFormat<Value>(text: string, parse: (text: string) => Value): Value {
   try {
     return parse(text)

@@ -2,6 +2,7 @@ import { asError } from '../fault.ts'
 import {
   formatPeerAddress,
   isHostName,
+  isLoopback,
   isName,
   type PeerAddress,
   parseHostOrMultiaddr,
@@ -38,6 +39,11 @@ export function parseSeedAddress(text: string): SeedAddress {
   } catch (error) {
     throw new Error(`seed "${text}": ${asError(error).message}; ${EXPECTED}`, { cause: error })
   }
+}
+
+/** Whether the seed may lead to another machine. */
+export function isRemoteSeed(seed: SeedAddress): boolean {
+  return seed.type !== 'address' || !isLoopback(seed.address)
 }
 
 export function formatSeedAddress(seed: SeedAddress): string {

@@ -17,6 +17,7 @@ export class SharedPort {
   readonly #expectedTokens = new Map<string, (socket: Socket) => void>()
   /** Sockets that have not sent any data yet. */
   readonly #unidentifiedSockets = new Set<Socket>()
+  #server: Server | undefined
 
   /** Passes each socket that starts with this token to `onSocket`. */
   accept(token: Uint8Array, onSocket: (socket: Socket) => void): void {
@@ -26,6 +27,12 @@ export class SharedPort {
   /** Undoes `accept`. */
   stopAccepting(token: Uint8Array): void {
     this.#expectedTokens.delete(tokenKey(token))
+  }
+
+  /** Treats a socket of another port as one of its own. */
+  adopt(socket: Socket): void {
+    if (this.#server?.listening) this.#server.emit('connection', socket)
+    else socket.destroy()
   }
 
   /** Shares the ports on which this transport will listen. */
@@ -54,6 +61,9 @@ export class SharedPort {
       else for (const listener of libp2pListeners) listener.call(server, socket)
     }
     server.removeAllListeners('connection')
+    server.once('listening', () => {
+      this.#server = server
+    })
     server.on('connection', (socket) => {
       for (const oldest of this.#unidentifiedSockets) {
         if (this.#unidentifiedSockets.size < UNIDENTIFIED_SOCKETS_MAX) break

@@ -56,7 +56,6 @@ export function listenError(thrown: unknown, listen: readonly PeerAddress[]): un
   const reasons = String(thrown).match(/listen E[A-Z]+.*/g)
   if (reasons === null) return thrown
   const addresses = listen.map(formatPeerAddress).join(', ')
-  return new Error(
-    `peers cannot be listened for at ${addresses}: ${reasons.join('; ')}: choose another address`,
-  )
+  const message = `peers cannot be listened for at ${addresses}: ${reasons.join('; ')}: choose another address`
+  return Object.assign(new Error(message), { code: /E[A-Z]+/.exec(reasons[0])?.[0] })
 }

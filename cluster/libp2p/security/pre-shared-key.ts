@@ -36,7 +36,7 @@ function toStandardFormat(text: string): Buffer {
 export function assertPreSharedKey(bytes: Uint8Array, where: string): void {
   if (!PRE_SHARED_KEY_FORMAT.test(Buffer.from(bytes).toString('latin1'))) {
     throw new Error(
-      `${where}: is not a pre-shared key; expected the lines "/key/swarm/psk/1.0.0/", "/base16/" and 64 hexadecimal digits`,
+      `${where}: is not a pre-shared key; expected the lines "/key/swarm/psk/1.0.0/", "/base16/" and 64 hexadecimal digits, or one line of at least 32 random characters without spaces`,
     )
   }
 }

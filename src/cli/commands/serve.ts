@@ -1,14 +1,16 @@
 import cluster from 'node:cluster'
-import { type Logger, pino, stdTimeFunctions } from 'pino'
+import type { Logger } from 'pino'
 import { type PrintableError, renderError } from '../../base/documents/diagnostic.ts'
 import { CommandError, EXIT_CODES, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
-import { DATA_DIR_CHOICE } from '../../compose/life-cycle/data-dir.ts'
+import { dataDirChoice } from '../../compose/life-cycle/data-dir.ts'
+import { createLogger } from '../../compose/life-cycle/logger.ts'
 import { StartWait } from '../../compose/life-cycle/start-wait.ts'
 import type { ServerOptions } from '../../compose/options/option-table.ts'
 import { REPORT_CONNECTIONS, reportOwnConnections } from '../dev/own-connections.ts'
 import {
   type Configuration,
+  FLAG_WORDING,
   loadConfiguration,
   type OptionSources,
   OptionsError,
@@ -39,12 +41,12 @@ export async function serve(
   const { options: first, keepsTrying } = firstOptions({ flags, variables })
   if (variables[REPORT_CONNECTIONS] !== undefined) reportOwnConnections()
   const logDestination = new LogDestination(process.stderr.fd)
-  const log = createLogger(first, logDestination)
+  const log = createLogger(first.name, first.logLevel ?? 'info', logDestination)
   exitOnUncaughtException(log)
   const stop = cluster.isWorker
     ? waitForStopMessage()
     : waitForStopSignal((signal) => log.warn({ event: 'stopped_at_once', signal }, 'stopped'))
-  const drain = cluster.isWorker ? waitForDrainMessage() : stop
+  const drain = cluster.isWorker ? waitForDrainMessage() : undefined
   // Each worker lowers its own priority. If it inherited a low one from this process, it would keep
   // it forever.
   const restorePriority = first.workers === 1 ? lowerPriority() : () => undefined
@@ -112,7 +114,7 @@ function dataDirOf(
   try {
     return defaultDataDir({ listen: options.listen, name }, variables)
   } catch (cause) {
-    const message = `the node cannot start: this user has no home for a data directory: ${DATA_DIR_CHOICE}`
+    const message = `the node cannot start: this user has no home for a data directory: ${dataDirChoice(FLAG_WORDING)}`
     throw new CommandError(message, { cause, exit: 'configuration' })
   }
 }
@@ -139,21 +141,6 @@ function createWarningLog(log: Logger): (warning: PrintableError) => void {
     if (warning.code === 'variable_empty') log.warn({ event: 'variable_empty' }, text)
     else log.warn({ event: 'variable_ignored' }, text)
   }
-}
-
-function createLogger(
-  { name, logLevel = 'info' }: Partial<ServerOptions>,
-  destination: LogDestination,
-): Logger {
-  return pino(
-    {
-      level: logLevel,
-      base: { node: name },
-      timestamp: stdTimeFunctions.isoTime,
-      formatters: { level: (level) => ({ level }) },
-    },
-    destination,
-  )
 }
 
 /**

@@ -7,6 +7,7 @@ import {
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { locateError } from '../../base/documents/yaml-document.ts'
 import { readYamlFileSync } from '../../base/documents/yaml-file.ts'
+import { variableName } from '../../base/options/option-text.ts'
 import { parseBoolean } from '../../compose/options/option-parsers.ts'
 import { OPTION_NAMES, OPTIONS, type OptionName } from '../../compose/options/option-table.ts'
 
@@ -31,6 +32,11 @@ export function readConfigFile(path: string): ConfigFile {
     const name = OPTION_NAMES.find((known) => known === key)
     if (name === undefined) {
       const message = `unknown option ${quote(key)} ${suggestion(key, OPTION_NAMES)}`
+      addProblem({ path: [key], at: 'key', code: 'unknown_property', message })
+      continue
+    }
+    if (OPTIONS[name].isSecret) {
+      const message = `${name} does not belong in this file: set the variable ${variableName(name)}, or secretFile`
       addProblem({ path: [key], at: 'key', code: 'unknown_property', message })
       continue
     }

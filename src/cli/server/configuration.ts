@@ -1,22 +1,21 @@
-import {
-  isLoopback,
-  parsePeerListenAddress,
-} from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { nearestWord } from '../../base/documents/suggestion.ts'
 import { expandHome } from '../../base/expand-home.ts'
 import { flagName, NONE, plainValue, variableName } from '../../base/options/option-text.ts'
+import {
+  configurationOfServer,
+  type OptionWording,
+  peerListenForSeeds,
+} from '../../compose/options/node-configuration.ts'
+import { findConflicts } from '../../compose/options/option-conflicts.ts'
 import { OptionError } from '../../compose/options/option-parsers.ts'
 import {
   OPTION_NAMES,
   OPTIONS,
   type OptionName,
   type ServerOptions,
-  tlsFilesOf,
 } from '../../compose/options/option-table.ts'
-import { lacksCredentials } from '../../protocols/server/auth/listener-access.ts'
-import { isLocalAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
-import { sharedAddresses, workerConflicts } from '../workers/worker-options.ts'
+import { workerConflicts } from '../workers/worker-options.ts'
 import { type RawOption, readConfigFile } from './config-file.ts'
 
 /**
@@ -55,6 +54,14 @@ export class OptionsError extends Error {
   }
 }
 
+export const FLAG_WORDING: OptionWording = {
+  name: (option) => (OPTIONS[option].isSecret ? variableName(option) : flagName(option)),
+  set: (option, value) =>
+    value === true
+      ? `pass ${flagName(option)} (${variableName(option)}=true)`
+      : `pass ${flagName(option)} ${value} (${variableName(option)})`,
+}
+
 /** The option with the path of the options file. It can only be a flag or a variable. */
 export const CONFIG_OPTION = 'config'
 
@@ -87,8 +94,10 @@ export function loadConfiguration(sources: OptionSources): Configuration {
   problems.push(...empty.filter(({ code }) => code === 'empty_value'))
   if (problems.length > 0) throw new OptionsError(problems, values, unset)
   // Without problems, every option has the type that its parser returns.
-  const options = values as unknown as ServerOptions
-  const conflicts = findConflicts(options)
+  const parsed = values as unknown as ServerOptions
+  const forSeeds = unset.includes('peerListen') ? peerListenForSeeds(parsed.seeds) : undefined
+  const options = { ...parsed, peerListen: forSeeds ?? parsed.peerListen }
+  const conflicts = findProblems(options)
   if (conflicts.length > 0) throw new OptionsError(conflicts, options, unset)
   return { options, unset, warnings: empty }
 }
@@ -104,82 +113,13 @@ function optionFromVariable({ variables }: OptionSources, name: string): RawOpti
   return text === '' ? undefined : { text, place: variableName(name) }
 }
 
-/** Finds conflicts between options. */
-function findConflicts(options: ServerOptions): PrintableError[] {
-  const { rules, rlsConfig, peerListen, secretFile, seeds, limitKeys } = options
-  const problems: PrintableError[] = [...listenerConflicts(options), ...workerConflicts(options)]
-  const addProblem = (name: OptionName, code: PrintableError['code'], message: string) =>
-    problems.push({ place: `${flagName(name)}:`, code, message })
-  if (rules === null && rlsConfig === null) {
-    const fix = `pass ${flagName('rules')} <file> or set ${variableName('rules')}`
-    addProblem('rules', 'rules_missing', `no rules: ${fix}`)
+function findProblems(options: ServerOptions): PrintableError[] {
+  const problems = findConflicts(configurationOfServer(options), FLAG_WORDING)
+  if (options.rules === null && options.rlsConfig === null) {
+    const message = `no rules: pass ${flagName('rules')} <file> or set ${variableName('rules')}`
+    problems.push({ place: `${flagName('rules')}:`, code: 'rules_missing', message })
   }
-  if (
-    peerListen !== null &&
-    secretFile === null &&
-    !parsePeerListenAddress(peerListen).every(isLoopback)
-  ) {
-    addProblem(
-      'peerListen',
-      'secret_missing',
-      `"${peerListen}" is reachable from other machines, and without a shared key anyone could join: create a key with "weir keygen --out secret.key" and pass ${flagName('secretFile')} secret.key, or listen on 127.0.0.1`,
-    )
-  }
-  if (limitKeys === 'hash' && (secretFile === null || peerListen === null)) {
-    const fix = `create a key with "weir keygen --out secret.key", pass ${flagName('secretFile')} secret.key, and do not set ${flagName('peerListen')} none`
-    const message = `without a secret, everybody could find short keys by trying: ${fix}`
-    addProblem('limitKeys', 'secret_missing', message)
-  }
-  if (peerListen === null && seeds.length > 0) {
-    const message = `seeds have no effect with ${flagName('peerListen')} none: remove one of the two options`
-    addProblem('seeds', 'seeds_without_peers', message)
-  }
-  return problems
-}
-
-function listenerConflicts(options: ServerOptions): PrintableError[] {
-  const { admin, adminTokenFile, tlsCert, tlsKey, tlsClientCa } = options
-  const problems: PrintableError[] = []
-  const addProblem = (name: OptionName, code: PrintableError['code'], message: string) =>
-    problems.push({ place: `${flagName(name)}:`, code, message })
-  if (adminTokenFile === null && !isLocalAddress(parseListenAddress(admin))) {
-    addProblem(
-      'admin',
-      'admin_token_missing',
-      `other machines can reach "${admin}", and without a token anyone could read and reset keys: create a token with "openssl rand -hex 32 > admin.token" and pass ${flagName('adminTokenFile')} admin.token, or listen on 127.0.0.1 or a Unix socket`,
-    )
-  }
-  const access = { ...options, tls: tlsFilesOf(options) }
-  for (const { option, address } of sharedAddresses(options)) {
-    if (!lacksCredentials(option, address, access)) continue
-    addProblem(
-      option,
-      'data_token_missing',
-      `other machines can reach "${address}", and without a token anyone could read and refund keys: create a token with "openssl rand -hex 32 > data.token" and pass ${flagName('dataTokenFile')} data.token (${variableName('dataTokenFile')}), or listen on 127.0.0.1 or a Unix socket. If the network admits only your callers, pass ${flagName('openAccess')} (${variableName('openAccess')}=true)`,
-    )
-  }
-  if (options.openAccess && options.dataTokenFile !== null) {
-    const message = `it admits every caller, and ${flagName('dataTokenFile')} only those with a token: remove one of the two options`
-    addProblem('openAccess', 'access_conflict', message)
-  }
-  for (const [cert, key] of [
-    ['tlsCert', 'tlsKey'],
-    ['rlsConfigCert', 'rlsConfigKey'],
-  ] as const) {
-    if ((options[cert] === null) === (options[key] === null)) continue
-    const [given, missing] = options[key] === null ? [cert, key] : [key, cert]
-    addProblem(given, 'tls_incomplete', `${flagName(missing)} is missing: set both or neither`)
-  }
-  for (const name of ['rlsConfigCa', 'rlsConfigCert', 'rlsConfigServerName'] as const) {
-    if (options[name] === null || options.rlsConfig?.startsWith('xdss:')) continue
-    const fix = `write xdss:// in ${flagName('rlsConfig')}`
-    addProblem(name, 'tls_incomplete', `the connection has no TLS: ${fix}`)
-  }
-  if (tlsClientCa !== null && tlsCert === null && tlsKey === null) {
-    const fix = `also set ${flagName('tlsCert')} and ${flagName('tlsKey')}`
-    addProblem('tlsClientCa', 'tls_incomplete', `client certificates need TLS: ${fix}`)
-  }
-  return problems
+  return [...problems, ...workerConflicts(options)]
 }
 
 /** Without one of these options, a protection is off, counts are lost, or a limit is multiplied. */
@@ -187,6 +127,7 @@ const PROTECTING_OPTIONS: readonly OptionName[] = [
   'adminTokenFile',
   'dataTokenFile',
   'redisTokenFile',
+  'secret',
   'secretFile',
   'allowPeers',
   'tlsCert',
@@ -213,7 +154,7 @@ function emptyVariables(
     .map((name) => ({
       place: `${variableName(name)}:`,
       code: PROTECTING_OPTIONS.includes(name) ? 'empty_value' : 'variable_empty',
-      message: `the variable is empty, so the node has no ${flagName(name)}: give it a value, or ${NONE} if that is intended`,
+      message: `the variable is empty, so the node has no ${OPTIONS[name].isSecret ? name : flagName(name)}: give it a value, or ${NONE} if that is intended`,
     }))
 }
 

@@ -23,12 +23,6 @@ export interface WorkersAnnouncement
 }
 
 /**
- * Process supervisors often kill after 20 s. The node ends by itself before that. The time starts
- * after `drainMs`.
- */
-export const NODE_CLOSE_TIMEOUT_MS = 19_000
-
-/**
  * Additional stop time for each worker after the first. A worker waits one second for its clients
  * to notice.
  */
@@ -48,8 +42,8 @@ export interface ServeContext {
   readonly attempt?: StartAttempt | undefined
   /** The number of lines that could not be written to the log. */
   readonly lostLogLines: () => number
-  /** Resolves when the node must report that it is not ready. */
-  readonly drain: Promise<unknown>
+  /** Only for a worker: resolves when it must report that it is not ready. */
+  readonly drain: Promise<unknown> | undefined
   /** Resolves with the reason when the process must stop. */
   readonly stop: Promise<string>
   /** Called when the node or all workers have joined the others, and the start is over. */

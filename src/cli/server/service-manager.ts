@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process'
+import { NODE_CLOSE_TIMEOUT_MS } from '../../compose/life-cycle/close-timeout.ts'
 import type { ServerOptions } from '../../compose/options/option-table.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
-import { NODE_CLOSE_TIMEOUT_MS, WORKER_LEAVE_TIMEOUT_MS } from './serve-context.ts'
+import { WORKER_LEAVE_TIMEOUT_MS } from './serve-context.ts'
 
 /**
  * A node whose seeds are silent can wait for long. Its service counts as started

@@ -3,20 +3,21 @@ import { setTimeout as after } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { flagName } from '../../base/options/option-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
+import { NODE_CLOSE_TIMEOUT_MS } from '../../compose/life-cycle/close-timeout.ts'
 import { errorChainText, withOptionName } from '../../compose/life-cycle/start-error.ts'
+import { clientAddresses } from '../../compose/options/node-configuration.ts'
 import type { ServerOptions } from '../../compose/options/option-table.ts'
 import { prepareAddress } from '../../protocols/server/listen-address.ts'
 import type { EnvironmentVariables } from '../child-node.ts'
 import { releaseSignal } from '../server/early-signals.ts'
 import {
-  NODE_CLOSE_TIMEOUT_MS,
   type ServeAnnouncement,
   type ServeContext,
   WORKER_LEAVE_TIMEOUT_MS,
   type WorkersAnnouncement,
 } from '../server/serve-context.ts'
 import { Worker } from './worker.ts'
-import { createWorkerOptions, sharedAddresses } from './worker-options.ts'
+import { createWorkerOptions } from './worker-options.ts'
 
 /**
  * Runs several nodes on the same addresses, one process each. The parent starts them, restarts them
@@ -87,7 +88,7 @@ class WorkerSupervisor {
   async start(): Promise<WorkersAnnouncement> {
     const { name } = this.#options
     try {
-      for (const { option, address } of sharedAddresses(this.#options)) {
+      for (const { option, address } of clientAddresses(this.#options)) {
         await withOptionName(flagName(option), prepareAddress(address))
       }
       const [first, ...others] = this.#workers as [Worker, ...Worker[]]

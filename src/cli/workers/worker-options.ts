@@ -1,6 +1,6 @@
-import { join, parse } from 'node:path'
 import {
   formatPeerAddress,
+  offsetPeerAddress,
   parsePeerAddress,
   parsePeerListenAddress,
 } from '../../../cluster/libp2p/discovery/peer-address.ts'
@@ -9,9 +9,10 @@ import { SEEDS_MAX } from '../../../cluster/libp2p/resource-limits.ts'
 import { NODE_NAME_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { PrintableError } from '../../base/documents/diagnostic.ts'
 import { flagName } from '../../base/options/option-text.ts'
+import { workerDataDir } from '../../compose/life-cycle/data-dir.ts'
+import { clientAddresses } from '../../compose/options/node-configuration.ts'
 import type { OptionName, ServerOptions } from '../../compose/options/option-table.ts'
-import type { DataListener } from '../../protocols/server/auth/listener-access.ts'
-import { parseListenAddress } from '../../protocols/server/listen-address.ts'
+import { offsetListenAddress, parseListenAddress } from '../../protocols/server/listen-address.ts'
 
 // The options of each worker. All workers share the addresses for clients. Every other address and
 // folder belongs to one worker.
@@ -41,21 +42,6 @@ export function createWorkerOptions(options: ServerOptions): ServerOptions[] {
     // The other workers are seeds too, but the host has nothing to wait for if one of them has just ended.
     waitForSeeds: options.waitForSeeds && options.seeds.length > 0,
   }))
-}
-
-/** The addresses for clients, with their options. */
-export function sharedAddresses({
-  listen,
-  rls,
-  rlsHttp,
-  redis,
-}: ServerOptions): { readonly option: DataListener; readonly address: string }[] {
-  return [
-    ...listen.map((address) => ({ option: 'listen', address }) as const),
-    ...(rls === null ? [] : [{ option: 'rls', address: rls } as const]),
-    ...(rlsHttp === null ? [] : [{ option: 'rlsHttp', address: rlsHttp } as const]),
-    ...(redis === null ? [] : [{ option: 'redis', address: redis } as const]),
-  ]
 }
 
 /** Finds reasons why these options do not work with several workers. */
@@ -110,36 +96,12 @@ export function localSeed(
   return formatPeerAddress({ ...listening, host, peer: undefined })
 }
 
-function offsetListenAddress(address: string, index: number): string {
-  const parsed = parseListenAddress(address)
-  if (index === 0) return address
-  if (parsed.type === 'tcp') return address.replace(/\d+$/, `${offsetPort(parsed.port, index)}`)
-  const { dir, name, ext } = parse(parsed.path)
-  return `unix:${join(dir, `${name}-${index + 1}${ext}`)}`
-}
-
-/** A peer id in an address belongs to the first worker, so it is removed for the others. */
-function offsetPeerAddress(address: string, index: number): string {
-  if (index === 0) return address
-  if (address.startsWith(':')) return offsetListenAddress(address, index)
-  const parsed = parsePeerAddress(address)
-  return formatPeerAddress({ ...parsed, port: offsetPort(parsed.port, index), peer: undefined })
-}
-
-function offsetPort(port: number, index: number): number {
-  return port === 0 ? 0 : port + index
-}
-
 /**
  * Workers would share the multicast socket, and each would receive only some messages. The first
  * worker asks and informs the others.
  */
 function isUnicastSeed(seed: string): boolean {
   return parseSeedAddress(seed).type !== 'multicast'
-}
-
-function workerDataDir(dataDir: string, index: number): string {
-  return index === 0 ? dataDir : join(dataDir, `worker-${index + 1}`)
 }
 
 interface PortBinding {
@@ -166,7 +128,7 @@ function listenPort(option: OptionName, address: string): PortBinding[] {
 
 /** Finds two workers, or a worker and the shared addresses, on the same port. */
 function portConflicts(options: ServerOptions): PrintableError[] {
-  const usedPorts = sharedAddresses(options).flatMap(({ option, address }) =>
+  const usedPorts = clientAddresses(options).flatMap(({ option, address }) =>
     listenPort(option, address),
   )
   for (const [index, worker] of createWorkerOptions(options).entries()) {

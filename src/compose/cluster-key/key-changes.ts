@@ -17,7 +17,7 @@ import type { Network } from '../../runtime/cluster/open-network.ts'
 import { StartGuard } from '../../runtime/cluster/start-guard.ts'
 import type { Runtime } from '../../runtime/open-runtime.ts'
 import { inheritLimits } from '../inheritance.ts'
-import type { NodeOptions } from '../node-options.ts'
+import type { NodeSettings } from '../node-settings.ts'
 import { type DatedHashes, HashChoice } from './hash-choice.ts'
 import { UnjoinedUsage } from './unjoined-usage.ts'
 
@@ -34,7 +34,7 @@ export interface KeyChangesDependencies {
   readonly log: Logger
 }
 
-type KeyChangesOptions = Pick<NodeOptions, 'snapshotFile' | 'limitKeys'>
+type KeyChangesOptions = Pick<NodeSettings, 'snapshotFile' | 'limitKeys'>
 
 /** What a run leaves to the next one. */
 export interface KeyBequest extends DatedHashes {

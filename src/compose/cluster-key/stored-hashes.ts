@@ -3,15 +3,15 @@ import { basename, dirname, join } from 'node:path'
 import { SNAPSHOT_HEADER_BYTES } from '../../../cluster/wire/snapshot.ts'
 import { LimitIds } from '../../control/managed/limit-ids.ts'
 import type { HashesTest } from '../../runtime/cluster/keyring/line-ends.ts'
-import type { NodeOptions } from '../node-options.ts'
+import type { NodeSettings } from '../node-settings.ts'
 
 /** One test for each stored file whose header names its hashes. Files in use come before those that were set aside. */
 export async function readStoredHashes({
   cluster,
   snapshotFile,
   limitsFile,
-}: NodeOptions): Promise<HashesTest[]> {
-  if (!cluster || cluster.secretFile === undefined) return []
+}: NodeSettings): Promise<HashesTest[]> {
+  if (!cluster || (cluster.secret ?? cluster.secretFile) === undefined) return []
   const paths = [snapshotFile, limitsFile].filter((path) => path !== undefined)
   const asides = await Promise.all(paths.map(listAsides))
   const heads = await Promise.all([...paths, ...asides.flat()].map(readHead))

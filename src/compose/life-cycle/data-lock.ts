@@ -43,7 +43,7 @@ export async function lockDataDir(folder: string): Promise<DataLock> {
     await after(Math.random() * PAUSE_MS_MAX)
   }
   throw new Error(
-    `another node uses the data directory ${folder}: stop that node, or give each node a --data-dir of its own`,
+    `another node uses the data directory ${folder}: stop that node, or give each node a data directory of its own`,
   )
 }
 

@@ -4,7 +4,6 @@ import { basename, dirname } from 'node:path'
 import type { Logger } from 'pino'
 import { logReload } from '../../control/reload/log-reload.ts'
 import type { Reloaded } from '../../control/reload/rules-reloader.ts'
-import { listConfigFiles } from '../../rules/envoy/config-files.ts'
 import { RulesError } from '../../rules/loading/rules-error.ts'
 
 /**
@@ -38,14 +37,20 @@ export async function versionsOf(paths: readonly string[]): Promise<ReadVersions
   return new Map(await Promise.all(versions))
 }
 
-/**
- * Reloads the rules when their files may have changed, and on SIGHUP. The result is logged. Invalid
- * rules change nothing.
- */
-export function watchRules(node: Reloadable, read: ReadVersions, log: Logger): void {
+export interface RulesWatcher {
+  /** Reloads the rules now. Never rejects. */
+  reload(): Promise<void>
+  close(): void
+}
+
+/** Reloads the rules when their files may have changed. The result is logged. Invalid rules change nothing. */
+export function watchRules(node: Reloadable, read: ReadVersions, log: Logger): RulesWatcher {
   const paths = [...read.keys()]
+  const closing = new AbortController()
+  const { signal } = closing
   const reload = async () => {
     for (const [path, version] of await versionsOf(paths)) read.set(path, version)
+    if (signal.aborted) return
     const error = await logReload(() => node.reload(), paths.join(' and '), log)
     // A change that is already waiting is read sooner.
     if (isUnreadable(error) && timer === undefined) scheduleReload(READ_AGAIN_MS)
@@ -66,11 +71,18 @@ export function watchRules(node: Reloadable, read: ReadVersions, log: Logger): v
     }
     // One after the other: a network drive may not answer.
     const poll = () => void compare().finally(schedulePoll)
-    const schedulePoll = () => void setTimeout(poll, POLL_INTERVAL_MS).unref()
+    const schedulePoll = () => {
+      if (!signal.aborted) setTimeout(poll, POLL_INTERVAL_MS).unref()
+    }
     schedulePoll()
-    void watchFolder(path, { compare, onChange }, log)
+    void watchFolder(path, { compare, onChange }, { log, signal })
   }
-  process.on('SIGHUP', () => void reload())
+  return { reload, close: () => closing.abort() }
+}
+
+interface Watching {
+  readonly log: Logger
+  readonly signal: AbortSignal
 }
 
 interface ChangeHandlers {
@@ -87,10 +99,11 @@ interface ChangeHandlers {
 async function watchFolder(
   path: string,
   { compare, onChange }: ChangeHandlers,
-  log: Logger,
+  watching: Watching,
 ): Promise<void> {
-  if ((await statsOf(path))?.isDirectory()) return watchEntries(path, log, () => void compare())
-  watchEntries(dirname(path), log, (name) => {
+  if ((await statsOf(path))?.isDirectory())
+    return watchEntries(path, watching, () => void compare())
+  watchEntries(dirname(path), watching, (name) => {
     if (isRelevantChange(name, path)) onChange()
   })
 }
@@ -103,6 +116,7 @@ function statsOf(path: string): Promise<Stats | undefined> {
 async function versionOf(path: string): Promise<string> {
   const stats = await statsOf(path)
   if (stats?.isDirectory() !== true) return versionOfFile(stats)
+  const { listConfigFiles } = await import('../../rules/envoy/config-files.ts')
   const files = await listConfigFiles(path)
   const versions = files.map(async (file) => `${file} ${versionOfFile(await statsOf(file))}`)
   return (await Promise.all(versions)).join('\n')
@@ -113,17 +127,22 @@ function versionOfFile(stats: Stats | undefined): string {
   return `${stats?.ino ?? 0} ${stats?.mtimeMs ?? 0} ${stats?.size ?? 0}`
 }
 
-function watchEntries(folder: string, log: Logger, onChange: (name: string | null) => void): void {
+function watchEntries(
+  folder: string,
+  watching: Watching,
+  onChange: (name: string | null) => void,
+): void {
+  const { log, signal } = watching
   let recent = { sinceMs: 0, changes: 0 }
   try {
-    const watcher = watch(folder, { persistent: false }, (_event, name) => {
+    const watcher = watch(folder, { persistent: false, signal }, (_event, name) => {
       onChange(name)
       const nowMs = performance.now()
       if (nowMs - recent.sinceMs > 1_000) recent = { sinceMs: nowMs, changes: 0 }
       recent.changes += 1
       if (recent.changes <= FOLDER_CHANGES_MAX) return
       watcher.close()
-      setTimeout(() => watchEntries(folder, log, onChange), WATCH_PAUSE_MS).unref()
+      setTimeout(() => watchEntries(folder, watching, onChange), WATCH_PAUSE_MS).unref()
     })
     watcher.on('error', (error) => logWatchError(log, folder, error))
   } catch (error) {

@@ -28,7 +28,7 @@ import {
   RULE_NAME_BYTES_MAX,
   ZONE_BYTES_MAX,
 } from '../../../cluster/wire/resource-limits.ts'
-import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/assert-node-options.ts'
+import { KEYS_MAX, KEYS_MAX_MAX, USAGE_MB } from '../../base/options/node-sizes.ts'
 import { NONE } from '../../base/options/option-text.ts'
 import {
   isConfigServerUrl,
@@ -39,7 +39,7 @@ import { type CertificateFiles, TLS_LISTENERS } from '../../protocols/server/aut
 import { LOOPBACK_NETWORKS, readNetwork } from '../../protocols/server/auth/trusted-proxies.ts'
 import { parseListenAddress } from '../../protocols/server/listen-address.ts'
 import { HEADER_FAMILIES } from '../../rules/definition.ts'
-import { KEY_FORMS } from '../node-options.ts'
+import type { KeyForm } from '../node-options.ts'
 import {
   identifier,
   listOf,
@@ -55,7 +55,10 @@ import {
   validatedBy,
 } from './option-parsers.ts'
 
-/** An option of `weir serve`: a flag, a `WEIR_*` variable and a property of the `--config` file. */
+/**
+ * An option of a node. For `weir serve`, it is a flag, a `WEIR_*` variable and a property of the `--config` file. For
+ * `createNode`, it is a property of its argument.
+ */
 interface ServerOption<Value> {
   readonly parse: OptionParser<Value>
   /** The value in the usage text, as in `--drain-ms <ms>`. */
@@ -67,8 +70,13 @@ interface ServerOption<Value> {
   readonly defaultDescription?: string
   /** What the flag means without a value. Absent: it needs one. */
   readonly preset?: string
+  /** It is no flag, which all users of the machine could read, and no property of a file. */
+  readonly isSecret?: boolean
 }
 
+export const PEER_PORT = 4_001
+/** How a key is stored or logged. */
+const KEY_FORMS: readonly KeyForm[] = ['text', 'hash']
 const SERVER_URL = validatedBy(parseConfigServerUrl)
 const pathOrServer = (text: string) => {
   return isConfigServerUrl(text) ? SERVER_URL(text) : nonEmptyPath(text)
@@ -176,7 +184,8 @@ export const OPTIONS = defineOptions({
     parse: noneOr(validatedBy(parsePeerListenAddress)),
     placeholder: 'address',
     summary: 'address for other nodes; "none" runs a single node without a cluster',
-    defaultText: '127.0.0.1:4001',
+    defaultText: `127.0.0.1:${PEER_PORT}`,
+    defaultDescription: `127.0.0.1:${PEER_PORT}, or with a remote seed its port on all interfaces`,
   },
   advertise: {
     // With a wrong address, peers cannot connect, and the node has only the links that it opens.
@@ -194,6 +203,12 @@ export const OPTIONS = defineOptions({
   secretFile: {
     ...FILE,
     summary: 'file with the cluster key, from weir keygen or weir keyring',
+  },
+  secret: {
+    parse: noneOr(String),
+    placeholder: 'key',
+    summary: 'the cluster key itself, in place of a file',
+    isSecret: true,
   },
   allowPeers: {
     parse: listOf(validatedBy(parsePeerId)),
@@ -403,12 +418,37 @@ export type ServerOptions = {
 
 export const OPTION_NAMES = Object.keys(OPTIONS) as OptionName[]
 
+/** The options about other nodes. `createNode` has them in its option `cluster`. */
+export const CLUSTER_OPTION_NAMES = [
+  'clusterName',
+  'peerListen',
+  'advertise',
+  'secret',
+  'secretFile',
+  'allowPeers',
+  'seeds',
+  'waitForSeeds',
+  'seedsListAllNodes',
+  'ignoreEvidence',
+  'gossipIntervalMs',
+  'fanout',
+  'copies',
+  'region',
+  'zone',
+  'capacity',
+  'forwardTimeoutMs',
+  'forgetAfterMs',
+  'limitsWaitMs',
+] as const satisfies readonly OptionName[]
+
 export function describeDefault(name: OptionName): string {
   const { defaultText = NONE, defaultDescription } = OPTIONS[name]
   return defaultDescription ?? defaultText
 }
 
-export function tlsFilesOf(options: Partial<ServerOptions>): CertificateFiles | undefined {
+export function tlsFilesOf(
+  options: Partial<Pick<ServerOptions, 'tlsCert' | 'tlsKey' | 'tlsClientCa'>>,
+): CertificateFiles | undefined {
   const { tlsCert: cert, tlsKey: key, tlsClientCa } = options
   return cert && key ? { cert, key, clientCa: tlsClientCa ?? undefined } : undefined
 }

@@ -1,5 +1,6 @@
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { connect, createServer, isIP, isIPv4 } from 'node:net'
+import { join, parse } from 'node:path'
 import { canonicalAddress } from '../../rules/matching/ip-address.ts'
 import { openServer } from './open-server.ts'
 import { UNIX_SOCKET_MODE } from './resource-limits.ts'
@@ -35,6 +36,16 @@ export function parseListenAddress(text: string): ListenAddress {
     )
   }
   return { type: 'tcp', host: normalizeHost(bracketed ?? plain ?? ''), port }
+}
+
+/** The address of a further process: `offset` ports higher, or `admin-2.sock` for `admin.sock`. Port 0 stays. */
+export function offsetListenAddress(address: string, offset: number): string {
+  const parsed = parseListenAddress(address)
+  if (offset === 0) return address
+  if (parsed.type === 'tcp')
+    return parsed.port === 0 ? address : address.replace(/\d+$/, `${parsed.port + offset}`)
+  const { dir, name, ext } = parse(parsed.path)
+  return UNIX_PREFIX + join(dir, `${name}-${offset + 1}${ext}`)
 }
 
 /**

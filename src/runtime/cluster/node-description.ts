@@ -3,14 +3,14 @@ import type { NodeDescription } from '../../../cluster/message.ts'
 import { ringPointsOf } from '../../../cluster/ring/ring-points.ts'
 import { FORGET_AFTER_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { ClusterOptions } from '../../base/options/cluster-options.ts'
+import type { ClusterSettings } from '../../base/options/cluster-settings.ts'
 import { currentRelease } from '../../base/release.ts'
 import { createRuleHasher, hashHex, type KeyHash } from '../../core/limiter/key-hash.ts'
 
 /** What a node says about itself to its peers. `rules`: the version of its rules. */
 export function describeNode(
   rules: string,
-  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS, region, zone, capacity = 1 }: ClusterOptions,
+  { copies = 'auto', forgetAfterMs = FORGET_AFTER_MS, region, zone, capacity = 1 }: ClusterSettings,
   gossip: Pick<NodeDescription, 'gossipIntervalMs' | 'fanout'>,
   hashKey: KeyHash,
 ): NodeDescription {

@@ -4,7 +4,8 @@ import { REGION_DIAL_TIMEOUT_MS } from '../../../cluster/libp2p/resource-limits.
 import type { Libp2pTransport, Libp2pTransportOptions } from '../../../cluster/libp2p/transport.ts'
 import type { NodeStart } from '../../../cluster/node-start.ts'
 import { FANOUT, GOSSIP_INTERVAL_MS } from '../../../cluster/timing.ts'
-import type { ClusterOptions } from '../../base/options/cluster-options.ts'
+import { hasCode } from '../../base/data-file.ts'
+import type { ClusterSettings } from '../../base/options/cluster-settings.ts'
 import { ReservationIds } from '../checks/reservation-ids.ts'
 import type { ClusterQueries } from './cluster-queries.ts'
 import { deriveHashSecrets, type HashSecrets, isSameHashes } from './hash-secrets.ts'
@@ -12,7 +13,12 @@ import { JoinProblems } from './join-problems.ts'
 import { type Keyring, primaryFirst } from './keyring/keyring.ts'
 import { KeyringReloader } from './keyring/keyring-reloader.ts'
 import { type HashesTest, withHashes } from './keyring/line-ends.ts'
-import { randomKeyring, readSecretFile, type SecretFile } from './keyring/secret-file.ts'
+import {
+  randomKeyring,
+  readSecretFile,
+  readSecretText,
+  type SecretFile,
+} from './keyring/secret-file.ts'
 import { createFaultLog } from './transport-fault-log.ts'
 
 const CLUSTER_NAME = 'weir'
@@ -38,7 +44,7 @@ export interface Network {
   readonly start: NodeStart
   /** What `openAgain` uses, if the secret file gives it. At first, the same as `hashSecrets`. */
   nextHashes: HashSecrets
-  /** Applies the keyring and its changes until the result is closed. Undefined without a secret file. */
+  /** Applies the keyring and its changes until the result is closed. Undefined without a cluster key. */
   followKeyring(
     queries: ClusterQueries,
     mayChangeCluster: () => boolean,
@@ -49,7 +55,7 @@ export interface Network {
 }
 
 /** What peers know of a node. */
-type Endpoint = Required<Pick<Libp2pTransportOptions, 'privateKey' | 'listen'>>
+type Endpoint = Required<Pick<Libp2pTransportOptions, 'privateKey' | 'listen' | 'announce'>>
 
 /** What a network takes over from the one that it replaces. */
 interface FormerNetwork {
@@ -63,14 +69,14 @@ interface FormerNetwork {
  * `stored` recognises the hashes of each stored file, and begins with the most important one.
  */
 export async function openNetwork(
-  options: ClusterOptions | false | undefined,
+  options: ClusterSettings | false | undefined,
   log: Logger,
   mayLackKey = false,
   stored: readonly HashesTest[] = [],
   former?: FormerNetwork,
 ): Promise<Network> {
   const cluster = options || {}
-  const { secretFile } = cluster
+  const { secret, secretFile } = cluster
   let lacksKey = false
   // The `KeyringReloader` reports the error.
   const startWithoutKey = (error: unknown): SecretFile => {
@@ -78,8 +84,9 @@ export async function openNetwork(
     lacksKey = true
     return { format: 'keyring', keyring: randomKeyring() }
   }
+  const ofText = secret === undefined ? undefined : await readSecretText(secret)
   const file =
-    secretFile === undefined ? undefined : await readSecretFile(secretFile).catch(startWithoutKey)
+    secretFile === undefined ? ofText : await readSecretFile(secretFile).catch(startWithoutKey)
   const isFormer: HashesTest[] = former ? [(hashes) => isSameHashes(hashes, former.hashes)] : []
   const known = file && findKeyring(file, [...isFormer, ...stored])
   const keyring = known ?? file?.keyring
@@ -103,7 +110,7 @@ export async function openNetwork(
     start,
     nextHashes: hashSecrets,
     followKeyring(queries, mayChangeCluster) {
-      if (secretFile === undefined || !file || !keyring || !transport) return
+      if (!file || !keyring || !transport) return
       const dependencies = { transport, reservationIds, queries, log, lacksKey, mayChangeCluster }
       return new KeyringReloader(dependencies, secretFile, file, keyring)
     },
@@ -127,7 +134,7 @@ function findKeyring(file: SecretFile, tests: readonly HashesTest[]): Keyring | 
 }
 
 async function openTransport(
-  cluster: ClusterOptions,
+  cluster: ClusterSettings,
   keyring: Keyring | undefined,
   { log, joinProblems, start }: Pick<Network, 'joinProblems' | 'start'> & { readonly log: Logger },
   former: Endpoint | undefined,
@@ -135,7 +142,7 @@ async function openTransport(
   // Loaded on demand: a single node, and all commands except `serve`, do not need libp2p.
   const { createLibp2pTransport } = await import('../../../cluster/libp2p/transport.ts')
   const { createIdentity } = await import('../../../cluster/libp2p/security/identity.ts')
-  const { parsePeerAddress, parsePeerId } = await import(
+  const { offsetPeerAddress, parsePeerAddress, parsePeerId } = await import(
     '../../../cluster/libp2p/discovery/peer-address.ts'
   )
   const { loadOrCreateIdentity } = await import('./identity-file.ts')
@@ -143,33 +150,43 @@ async function openTransport(
   const [preSharedKey, ...acceptedKeys] =
     keyring === undefined ? [] : primaryFirst(keyring).map(({ bytes }) => bytes)
   const logFault = createFaultLog(log)
-  const { privateKey, listen } = former ?? {
-    privateKey: await (identityFile === undefined
-      ? createIdentity()
-      : loadOrCreateIdentity(identityFile)),
-    listen: cluster.listen ?? ['127.0.0.1:0'],
+  const privateKey =
+    former?.privateKey ??
+    (await (identityFile === undefined ? createIdentity() : loadOrCreateIdentity(identityFile)))
+  const open = async ({ listen, announce }: Omit<Endpoint, 'privateKey'>) => {
+    const transport = await createLibp2pTransport({
+      privateKey,
+      ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys, start }),
+      listen,
+      announce,
+      topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,
+      fanout: cluster.fanout ?? FANOUT,
+      gossipIntervalMs: cluster.gossipIntervalMs ?? GOSSIP_INTERVAL_MS,
+      seeds: cluster.seeds ?? [],
+      ...(cluster.region !== undefined && { dialTimeoutMs: REGION_DIAL_TIMEOUT_MS }),
+      ...(allowPeers.length > 0 && { allow: allowPeers.map(parsePeerId) }),
+      onFault(fault) {
+        logFault(fault)
+        joinProblems.onFault(fault)
+      },
+    })
+    // It shows which port the system has chosen, if there is only one.
+    const [own] = listen.length > 1 ? [] : transport.localAddresses
+    const withPort = (text: string) =>
+      own === undefined ? text : text.replace(/(?<=[:/])0+$/, `${parsePeerAddress(own).port}`)
+    return { transport, endpoint: { privateKey, listen: listen.map(withPort), announce } }
   }
-  const transport = await createLibp2pTransport({
-    privateKey,
-    ...(preSharedKey !== undefined && { preSharedKey, acceptedKeys, start }),
-    listen,
-    announce: cluster.advertise ?? [],
-    topic: `/${cluster.name ?? CLUSTER_NAME}/rl/1/delta`,
-    fanout: cluster.fanout ?? FANOUT,
-    gossipIntervalMs: cluster.gossipIntervalMs ?? GOSSIP_INTERVAL_MS,
-    seeds: cluster.seeds ?? [],
-    ...(cluster.region !== undefined && { dialTimeoutMs: REGION_DIAL_TIMEOUT_MS }),
-    ...(allowPeers.length > 0 && { allow: allowPeers.map(parsePeerId) }),
-    onFault(fault) {
-      logFault(fault)
-      joinProblems.onFault(fault)
-    },
-  })
-  // The announced address shows which port the system has chosen, if there is only one.
-  const [announced] = listen.length > 1 || cluster.advertise?.length ? [] : transport.addresses
-  const withPort = (text: string) =>
-    announced === undefined
-      ? text
-      : text.replace(/(?<=[:/])0+$/, `${parsePeerAddress(announced).port}`)
-  return { transport, endpoint: { privateKey, listen: listen.map(withPort) } }
+  if (former !== undefined) return open(former)
+  const { listen = ['127.0.0.1:0'], advertise = [], portOffsets = [0] } = cluster
+  let taken: unknown
+  for (const offset of portOffsets) {
+    const shift = (address: string) => offsetPeerAddress(address, offset)
+    try {
+      return await open({ listen: listen.map(shift), announce: advertise.map(shift) })
+    } catch (error) {
+      if (!hasCode(error, ['EADDRINUSE'])) throw error
+      taken ??= error
+    }
+  }
+  throw taken
 }

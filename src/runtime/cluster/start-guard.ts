@@ -117,7 +117,7 @@ export class StartGuard {
   }
 }
 
-function hasQuota({ definitions, definition }: RuleBook): boolean {
+export function hasQuota({ definitions, definition }: RuleBook): boolean {
   return definitions
     .filter(({ mode }) => mode !== 'off')
     .flatMap((rule) => limitSetsOf(rule, definition))

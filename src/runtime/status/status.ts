@@ -20,7 +20,7 @@ export interface StatusDependencies {
   readonly metrics: Pick<Metrics, 'checks'>
   readonly timeline: Pick<Timeline, 'missing'>
   readonly joinProblems: JoinProblems
-  /** See `ClusterOptions.waitForSeeds`. */
+  /** See `ClusterSettings.waitForSeeds`. */
   readonly waitsForSeeds?: boolean | undefined
   /** See `Network.lacksKey`. */
   readonly lacksKey?: boolean | undefined

@@ -55,6 +55,7 @@ const DEFAULTS = {
   peerListen: '127.0.0.1:4001',
   advertise: [],
   clusterName: 'weir',
+  secret: null,
   secretFile: null,
   allowPeers: [],
   seeds: [],
@@ -184,8 +185,16 @@ describe('options', () => {
   it('with several values are comma separated, or lists in the file', () => {
     const listen = ['127.0.0.1:0', 'unix:/run/weir.sock']
     expect(optionsOf({ flags: { listen: listen.join(', ') } }).listen).toEqual(listen)
-    const config = file(`listen: [${listen.join(', ')}]\nseeds: weir-2:4001\n`)
+    const config = file(`listen: [${listen.join(', ')}]\nseeds: weir-2:4001\nsecretFile: a.key\n`)
     expect(optionsOf({ flags: { config } })).toMatchObject({ listen, seeds: ['weir-2:4001'] })
+  })
+
+  it('take the cluster key from its variable, and from no file', () => {
+    const secret = 'a'.repeat(64)
+    expect(optionsOf({ variables: { WEIR_SECRET: secret } })).toMatchObject({ secret })
+    const problem = problemOf({ flags: { config: file(`secret: ${secret}\n`) } })
+    expect(problem).toContain('set the variable WEIR_SECRET')
+    expect(problem).not.toContain(secret)
   })
 
   it('are cleared by the value none', () => {

@@ -13,7 +13,10 @@ type Flags = Readonly<Record<string, string>>
 
 function optionsOf(flags: Flags): ServerOptions {
   const all = { rules: 'rules.yaml', name: 'a', workers: '3', ...flags }
-  return loadConfiguration({ flags: all, variables: {} }).options
+  return loadConfiguration({
+    flags: all,
+    variables: 'seeds' in flags ? { WEIR_SECRET: 'a'.repeat(64) } : {},
+  }).options
 }
 
 function problemOf(flags: Flags): string {
@@ -69,9 +72,7 @@ describe('workers', () => {
 
   it('each use a free port if the configured port is 0', () => {
     expect(workerValues('admin', { admin: '127.0.0.1:0' })).toEqual(Array(3).fill('127.0.0.1:0'))
-    expect(workerValues('peerListen', { peerListen: '127.0.0.1:0' })[2]).toBe(
-      '/ip4/127.0.0.1/tcp/0',
-    )
+    expect(workerValues('peerListen', { peerListen: '127.0.0.1:0' })[2]).toBe('127.0.0.1:0')
   })
 
   it('each have their own admin socket', () => {

@@ -43,13 +43,12 @@ test.each([
 })
 
 test.each([
-  [{ region: '' }, 'region is "": use a text of 1 to'],
-  [{ region: 'a'.repeat(65) }, 'use a text of 1 to'],
-  [{ zone: 'z'.repeat(254) }, 'use a text of 1 to 253 bytes'],
-  [{ region: 7 as never }, 'region is 7: use a text'],
-  [{ capacity: 0 }, 'capacity is 0: use a whole number from 1 to 16'],
-  [{ capacity: 1.5 }, 'capacity is 1.5: use a whole number'],
-  [{ capacity: 17 }, 'capacity is 17: use a whole number'],
+  [{ region: '' }, 'cluster.region: is empty'],
+  [{ region: 'a'.repeat(65) }, 'at most 64'],
+  [{ zone: 'z'.repeat(254) }, 'at most 253'],
+  [{ capacity: 0 }, 'cluster.capacity: "0" must be a whole number from 1 to 16'],
+  [{ capacity: 1.5 }, 'cluster.capacity: "1.5" must be a whole number'],
+  [{ capacity: 17 }, 'cluster.capacity: "17" must be a whole number'],
 ])('a node does not start with %j', async (options, message) => {
   const cluster = { listen: ['127.0.0.1:0'], ...options }
   await expect(createNode({ rules: { rules: [PLAIN] }, cluster })).rejects.toThrow(message)

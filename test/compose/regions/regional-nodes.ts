@@ -1,4 +1,4 @@
-import type { ClusterOptions } from '../../../src/base/options/cluster-options.ts'
+import type { ClusterSettings } from '../../../src/base/options/cluster-settings.ts'
 import { run } from '../../../src/cli/program.ts'
 import { RecordedTerminal } from '../../cli/recorded-terminal.ts'
 import type { TestNodeSettings } from '../../support/in-process/test-node.ts'
@@ -16,7 +16,7 @@ export interface RegionalNode {
 /** Starts the nodes n1, n2 ... on loopback, and waits until they agree on the ring. */
 export async function startNodes(
   rules: TestNodeSettings['rules'],
-  options: readonly ClusterOptions[],
+  options: readonly ClusterSettings[],
 ): Promise<RegionalNode[]> {
   const clock = new PatientClock()
   const nodes: RegionalNode[] = []

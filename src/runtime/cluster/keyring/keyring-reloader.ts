@@ -33,7 +33,7 @@ export class KeyringReloader {
   /** Whether the file has the secret of another cluster, with which the node should start again. */
   needsRestart = false
   readonly #dependencies: KeyringReloaderDependencies
-  readonly #path: string
+  readonly #path: string | undefined
   readonly #proofs: KeyProofs
   /** The oldest key at the start. Its line ends may differ from those in the file. */
   readonly #firstKey: Uint8Array
@@ -44,10 +44,10 @@ export class KeyringReloader {
   #reloading: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  /** `keyring`: that of `file`, with the hashes that the node uses. */
+  /** `keyring`: that of `file`, with the hashes that the node uses. Without `path`, it never changes. */
   constructor(
     dependencies: KeyringReloaderDependencies,
-    path: string,
+    path: string | undefined,
     file: SecretFile,
     keyring: Keyring,
   ) {
@@ -58,6 +58,7 @@ export class KeyringReloader {
     this.#keyring = keyring
     this.#proofs = new KeyProofs({ ...dependencies, keys: () => this.#keyring.keys })
     this.#applyToReservations()
+    if (path === undefined) return
     // `watchFile` follows symbolic links. Mounted secrets change by a new link, not by a write.
     watchFile(path, { interval: POLL_INTERVAL_MS, persistent: false }, this.#onFileChange)
     // The file may have changed while the node was opening its port.
@@ -76,10 +77,12 @@ export class KeyringReloader {
 
   /** Never rejects. Concurrent calls run one after the other. */
   reload(): Promise<void> {
+    const path = this.#path
+    if (path === undefined) return this.#reloading
     this.#reloading = this.#reloading.then(async () => {
       try {
-        const file = await readSecretFile(this.#path)
-        if (!this.#isClosed) this.#apply(file)
+        const file = await readSecretFile(path)
+        if (!this.#isClosed) this.#apply(file, path)
       } catch (error) {
         if (!this.#isClosed) this.#refuse(error as Error)
       }
@@ -89,7 +92,7 @@ export class KeyringReloader {
 
   close(): void {
     this.#isClosed = true
-    unwatchFile(this.#path, this.#onFileChange)
+    if (this.#path !== undefined) unwatchFile(this.#path, this.#onFileChange)
     this.#proofs.stop()
   }
 
@@ -97,12 +100,12 @@ export class KeyringReloader {
     void this.reload()
   }
 
-  #apply(file: SecretFile): void {
+  #apply(file: SecretFile, path: string): void {
     const { transport, log } = this.#dependencies
     const keyring = withHashes(file, (hashes) => isSameHashes(hashes, this.#keyring.hashSecrets))
     this.needsRestart = keyring === undefined && this.#dependencies.mayChangeCluster?.() === true
     if (this.needsRestart) return
-    if (keyring === undefined) throw new Error(otherClusterMessage(this.#path, file, this.#keyring))
+    if (keyring === undefined) throw new Error(otherClusterMessage(path, file, this.#keyring))
     this.#file = file
     this.#refused = undefined
     if (formatKeyring(keyring) === formatKeyring(this.#keyring)) return

@@ -1,15 +1,18 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { createReadStream } from 'node:fs'
+import { createReadStream, existsSync } from 'node:fs'
 import { type Keyring, keyringOf } from './keyring.ts'
 import { isKeyringText, parseKeyring } from './keyring-format.ts'
 
 /** A file in PEM may have many certificates beside its private key. */
 export const SECRET_FILE_BYTES_MAX = 1024 * 1024
 
+/** As for access tokens. */
+const LINE_LENGTH_MIN = 32
+
 type Chunks = AsyncIterable<Buffer>
 
 export interface SecretFile {
-  /** `key`: a file of `weir keygen`. `pem`: a private key, such as that of a certificate. */
+  /** `key`: a file of `weir keygen`, or one line of random text. `pem`: a private key, such as that of a certificate. */
   readonly format: 'keyring' | 'key' | 'pem'
   readonly keyring: Keyring
 }
@@ -29,6 +32,27 @@ export async function readSecretFile(path: string, content?: Chunks): Promise<Se
       `${where}: is larger than 1 MiB: name the file that "weir keygen" or "weir keyring" has written`,
     )
   }
+  return parseSecret(bytes, where, `keyring ${path}`)
+}
+
+/**
+ * The cluster key in a variable: the text of a secret file, or one line.
+ *
+ * @throws Error that says what is wrong with it. It never quotes the text.
+ */
+export async function readSecretText(text: string): Promise<SecretFile> {
+  const where = 'the cluster key in the option secret'
+  if (existsSync(text)) throw new Error(`${where}: is a path: give it as secretFile`)
+  if (!text.includes('\n') && text.length < LINE_LENGTH_MIN) {
+    throw new Error(
+      `${where}: has fewer than ${LINE_LENGTH_MIN} characters, so it could be guessed: create one with "openssl rand -hex 32"`,
+    )
+  }
+  // A shell removes the last line end of a file.
+  return parseSecret(Buffer.from(`${text}\n`), where, where)
+}
+
+async function parseSecret(bytes: Buffer, where: string, ofKeyring: string): Promise<SecretFile> {
   const { assertPreSharedKey, toPreSharedKey } = await import(
     '../../../../cluster/libp2p/security/pre-shared-key.ts'
   )
@@ -36,13 +60,25 @@ export async function readSecretFile(path: string, content?: Chunks): Promise<Se
   const conversion = describeConversion(text)
   if (conversion !== undefined) throw new Error(`${where}: ${conversion}`)
   if (isKeyringText(text)) {
-    const keyring = parseKeyring(text, `keyring ${path}`)
-    for (const key of keyring.keys) assertPreSharedKey(key.bytes, `keyring ${path}, key ${key.id}`)
+    const keyring = parseKeyring(text, ofKeyring)
+    for (const key of keyring.keys) assertPreSharedKey(key.bytes, `${ofKeyring}, key ${key.id}`)
     return { format: 'keyring', keyring }
   }
   const derived = secretOfPrivateKey(bytes.toString('latin1')) ?? secretOfPrivateKey(text)
   if (derived !== undefined) return { format: 'pem', keyring: keyringOf(derived) }
-  return { format: 'key', keyring: keyringOf(toPreSharedKey(bytes, text, where)) }
+  const key = keyOfLine(text.trim()) ?? toPreSharedKey(bytes, text, where)
+  return { format: 'key', keyring: keyringOf(key) }
+}
+
+/** A random text, as a secret store creates it. The last line of a key file is the same key as that file. */
+function keyOfLine(line: string): Uint8Array | undefined {
+  if (/^[\da-f]{64}$/i.test(line)) return keyFileOf(Buffer.from(line, 'hex'))
+  const isRandomText = line.length >= LINE_LENGTH_MIN && /^[!-~]+$/.test(line)
+  return isRandomText && !SECRET_MARK.test(line) ? keyOfText(line) : undefined
+}
+
+function keyOfText(text: string): Uint8Array {
+  return keyFileOf(createHash('sha256').update('weir cluster secret').update(text).digest())
 }
 
 /**
@@ -69,7 +105,7 @@ function describeConversion(text: string): string | undefined {
   if (/^[\w\s+/=-]+$/.test(text) && SECRET_MARK.test(decode(Buffer.from(text, 'base64'))))
     return 'is in base64: decode it with "base64 -d". In a Secret of Kubernetes, base64 belongs under "data", not "stringData"'
   if (JOINED_LINES.test(text.trim()))
-    return 'has lost its line ends, and is on one line: copy the file again with all of them. Store it as a file, not in a variable or a field of one line'
+    return 'has lost its line ends, and is on one line: copy the file again with all of them. In a shell, put it in double quotes'
   if (/^["'](?:weir keyring|\/key\/swarm\/)/.test(text)) return 'is in quotes: remove them'
   return undefined
 }
@@ -90,8 +126,7 @@ async function readAtMost(content: Chunks): Promise<Buffer | undefined> {
  */
 function secretOfPrivateKey(text: string): Uint8Array | undefined {
   if (!text.includes('PRIVATE KEY-----')) return undefined
-  const key = text.replace(/\s/g, '')
-  return keyFileOf(createHash('sha256').update('weir cluster secret').update(key).digest())
+  return keyOfText(text.replace(/\s/g, ''))
 }
 
 /** The keyring of a cluster that no other node can join. */

@@ -1,9 +1,8 @@
 import type { CopiesWanted } from '../../../cluster/membership/cluster-mode.ts'
 import type { Evidence } from '../../../cluster/membership/evidence/evidence.ts'
-import type { OptionSpec } from './assert-options.ts'
 
 /** The options of a node in a cluster. Addresses are `host:port` or multiaddrs. */
-export interface ClusterOptions {
+export interface ClusterSettings {
   /** Nodes with the same name form a cluster. Default `weir`. */
   readonly name?: string
   /**
@@ -11,12 +10,18 @@ export interface ClusterOptions {
    * again when it changes. Without it, peers are accepted on loopback only.
    */
   readonly secretFile?: string
+  /** The cluster key itself, in place of `secretFile`. */
+  readonly secret?: string
   /**
    * File with the identity of this node. Without it, the node gets a new identity at each start.
    */
   readonly identityFile?: string
   /** Addresses on which peers are accepted. `:4001` means all interfaces. Default `127.0.0.1:0`. */
   readonly listen?: readonly string[]
+  /** What is added to the ports of `listen` and `advertise`. The first offset with free ports applies. Default 0. */
+  readonly portOffsets?: readonly number[]
+  /** Whether other processes of the application run on this machine. */
+  readonly hasSiblings?: boolean
   /** Addresses that peers use instead of the listen addresses. */
   readonly advertise?: readonly string[]
   /** Ids of the nodes that may be peers. Empty: all nodes with the key. */
@@ -67,24 +72,7 @@ export interface ClusterOptions {
   readonly capacity?: number
 }
 
-export const CLUSTER_OPTIONS: OptionSpec<ClusterOptions> = {
-  name: undefined,
-  secretFile: undefined,
-  identityFile: undefined,
-  listen: undefined,
-  advertise: undefined,
-  allowPeers: undefined,
-  seeds: undefined,
-  waitForSeeds: undefined,
-  seedsListAllNodes: undefined,
-  ignoreEvidence: undefined,
-  gossipIntervalMs: undefined,
-  fanout: undefined,
-  forwardTimeoutMs: undefined,
-  forgetAfterMs: undefined,
-  limitsWaitMs: undefined,
-  copies: undefined,
-  region: undefined,
-  zone: undefined,
-  capacity: undefined,
+/** Whether other nodes may run, whose counts the node needs before it is ready. */
+export function joinsCluster({ seeds = [], hasSiblings = false }: ClusterSettings): boolean {
+  return seeds.length > 0 || hasSiblings
 }

@@ -1,0 +1,99 @@
+import cluster from 'node:cluster'
+import type { Logger } from 'pino'
+import type { Status } from '../../runtime/status/status.ts'
+import { addToRegistry } from '../../telemetry/metrics/add-to-registry.ts'
+import { LifeCycle } from '../life-cycle/life-cycle.ts'
+import { StartWait } from '../life-cycle/start-wait.ts'
+import type { NodeOptions } from '../node-options.ts'
+import type { NodeSettings } from '../node-settings.ts'
+import { clientAddresses, type NodeConfiguration } from '../options/node-configuration.ts'
+import { toWeirNode } from '../to-weir-node.ts'
+import type { WeirNode } from '../weir-node.ts'
+import { openLog } from './application-log.ts'
+import { assertDataDirChosen, warnIfAlone } from './production.ts'
+import { PROPERTY_WORDING, readOptions } from './read-options.ts'
+import { isWorker } from './siblings.ts'
+import { SLOTS_MAX } from './slots.ts'
+import { Worker } from './worker.ts'
+
+/** Runs the life cycle of a node in an application. See `createNode`. */
+export async function embedNode(given: NodeOptions): Promise<WeirNode> {
+  const startMs = performance.now()
+  const configuration = readOptions(given, isWorker())
+  const { options: shared, isGiven } = configuration
+  const worker = isWorker() && shared.peerListen.length > 0 ? await Worker.open(shared) : undefined
+  const options = worker?.options ?? shared
+  const startWait = new StartWait(options.startWaitMs, startMs)
+  // PM2 gives a new process three seconds. So a dead seed delays only the first start of an application.
+  void worker?.siblings.started.promise.then(() => startWait.skip())
+  let lifeCycle: LifeCycle | undefined
+  let registration: { close(): void } | undefined
+  const close = async () => {
+    worker?.beginToLeave()
+    await lifeCycle?.close()
+    registration?.close()
+    worker?.close()
+  }
+  try {
+    const log = openLog(given.log, options)
+    let node: WeirNode | undefined
+    lifeCycle = new LifeCycle(options, {
+      log,
+      startWait,
+      words: PROPERTY_WORDING,
+      settings: { ...settingsOfProgram(given, options), isWorker: worker !== undefined },
+      cluster: {
+        hasSiblings: worker?.siblings.exist === true,
+        ...((worker !== undefined || !isGiven('peerListen')) && { portOffsets: portOffsets() }),
+      },
+      async prepare(runs) {
+        assertDataDirChosen(configuration, runs.current.runtime.status.book)
+        registration = given.registry && addToRegistry(given.registry, () => runs.current.metrics)
+        node = Object.assign(toWeirNode(runs), { close })
+        await given.beforeJoin?.(node)
+      },
+      onSearch: (runs) => worker?.connect(runs, log),
+    })
+    const runs = await lifeCycle.start()
+    warnIfAlone(given, configuration, worker !== undefined, log)
+    await waitForStart(lifeCycle, runs.current.protocols.status, log)
+    const { peerAddresses: peer } = runs.current
+    log.info({ event: 'started', ...lifeCycle.urls, peer, dataDir: options.dataDir }, 'started')
+    return node as WeirNode
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+/** A process takes the first free port. */
+function portOffsets(): number[] {
+  return Array.from({ length: SLOTS_MAX }, (_, offset) => offset)
+}
+
+function settingsOfProgram(given: NodeOptions, options: NodeConfiguration): Partial<NodeSettings> {
+  const { clock, tracing, rlsSettings, lostLogLines } = given
+  const { sharesDoors = cluster.isWorker && clientAddresses(options).length > 0 } = given
+  const settings = { clock, tracing, rlsSettings, lostLogLines, sharesDoors }
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined))
+}
+
+/** Waits as an application waits for its sidecar, and says why that takes long. */
+async function waitForStart(lifeCycle: LifeCycle, status: Status, log: Logger): Promise<void> {
+  const isLockedOut = () => status.startGuard?.isHeld === true && status.startGuard.isLockedOut
+  const mayStart = () => status.hasStarted && lifeCycle.hasSearchedPeers()
+  await lifeCycle.until(() => mayStart() || (lifeCycle.hasSearchedPeers() && isLockedOut()))
+  if (!mayStart()) {
+    log.error(
+      { event: 'start_problem', cause: 'refused' },
+      'the application waits, because running nodes refuse this one, and replacing them would lose their quotas: give all nodes the same secret and cluster name, or stop the others',
+    )
+    await lifeCycle.until(mayStart)
+  }
+  if (status.readiness().ready) return
+  const problems = status.joinProblems.current.map(({ detail }) => detail)
+  log.warn(
+    { event: 'joined_alone', problems },
+    'the application starts before its node has joined the cluster, so it enforces the full limits until then',
+  )
+}
