@@ -75,7 +75,7 @@ async function open(limiter: Limiter): Promise<Check> {
   const node = await createNode({ rules: limiter.rules, cluster: limiter.cluster })
   return async (key) => {
     const answer = await node.check({ rule: RULE, key })
-    return answer.type === 'rejected' ? 'irregular' : outcomeOf(answer)
+    return answer.failure === undefined ? outcomeOf(answer) : 'irregular'
   }
 }
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PerformanceObserver } from 'node:perf_hooks'
 import { TICK_MS } from '../../cluster/timing.ts'
-import { createNode, type WeirNode } from '../../src/index.ts'
+import { type ClientAnswer, createNode, type WeirNode } from '../../src/index.ts'
 import { serveJobs } from '../harness/job-process.ts'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { keyText, RULE } from '../load/workload.ts'
@@ -183,10 +183,9 @@ class Churn {
     this.#slowestMs = Math.max(this.#slowestMs, tookMs)
   }
 
-  /** A node without others decides at once. */
+  /** A node without others decides within the call. A failure ends the process. */
   #decide(key: string): void {
-    const answer = this.#node.check({ rule: RULE, key, cost: 1 })
-    if (answer instanceof Promise || answer.type !== 'answer') throw new Error('not decided')
+    void this.#node.check({ rule: RULE, key, cost: 1 }).then(assertDecided)
   }
 
   #someKey(): number {
@@ -199,6 +198,10 @@ class Churn {
     this.#draw = (Math.imul(this.#draw, 1_664_525) + 1_013_904_223) >>> 0
     return this.#draw / 2 ** 32
   }
+}
+
+function assertDecided({ failure }: ClientAnswer): void {
+  if (failure !== undefined) throw new Error(failure.detail)
 }
 
 async function snapshotsOf(node: WeirNode): Promise<number> {

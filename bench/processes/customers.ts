@@ -73,7 +73,7 @@ class Bench {
     while (performance.now() < endMs) {
       const requests = Array.from({ length: BLOCK }, () => this.#request(this.#someone(), usage))
       const start = process.cpuUsage()
-      for (const request of requests) admit(this.#node as WeirNode, request)
+      for (const request of requests) await admit(this.#node as WeirNode, request)
       const { user, system } = process.cpuUsage(start)
       us += user + system
       checks += BLOCK
@@ -97,7 +97,7 @@ class Bench {
       const { body } = await node.admin.inject({ method: 'POST', url, body: lines.join('\n') })
       if (!body.includes(`"stored":${count},`)) throw new Error(`the import has failed: ${body}`)
     }
-    for (let number = 0; number < count; number++) admit(node, this.#request(number, false))
+    for (let number = 0; number < count; number++) await admit(node, this.#request(number, false))
     return node
   }
 
@@ -109,16 +109,16 @@ class Bench {
 
   #request(number: number, usage: boolean): Request {
     const { dates, areStored } = this.#customers
-    const since = dates === 'none' || areStored ? undefined : this.#dates.at(number)
-    return { rule: RULE, key: this.#keys.at(number), descriptor: () => since, usage }
+    const descriptors =
+      dates === 'none' || areStored ? undefined : { since: this.#dates.at(number) }
+    return { rule: RULE, key: this.#keys.at(number), descriptors, usage }
   }
 }
 
 type Request = Parameters<WeirNode['check']>[0]
 
-function admit(node: WeirNode, request: Request): void {
-  const answer = node.check(request)
-  if (!('allowed' in answer && answer.allowed)) throw new Error('a check was not allowed')
+async function admit(node: WeirNode, request: Request): Promise<void> {
+  if (!(await node.check(request)).allowed) throw new Error('a check was not allowed')
 }
 
 /** Texts of equal length. Each read gives a new, flat string, as a parser makes it. */

@@ -105,7 +105,7 @@ async function findOwn({ name, node, own }: (typeof nodes)[number], keys: number
   for (let number = 0; own.length < keys; number++) {
     const key = `${name}-${number}`
     const answer = await node.check({ rule: RULE, key, cost: 0 })
-    if (answer.type === 'answer' && answer.owner === name) own.push(key)
+    if (answer.failure === undefined && answer.owner === name) own.push(key)
   }
 }
 

@@ -6,17 +6,6 @@ export type DescriptorValue = Id | Date
 
 export type DescriptorValues = Readonly<Record<string, DescriptorValue>>
 
-/** A request to a node, or a list of them, whose `descriptor` can also return numbers and dates. */
-export type WithValues<Request> = Request extends readonly (infer Item)[]
-  ? readonly WithValues<Item>[]
-  : {
-      [Name in keyof Request]: Name extends 'descriptor'
-        ? ((name: string) => DescriptorValue | undefined) | Extract<Request[Name], undefined>
-        : Name extends 'all' | 'keys'
-          ? WithValues<Request[Name]>
-          : Request[Name]
-    }
-
 /** Undefined if the value is no id. */
 export function idText(value: unknown): string | undefined {
   if (typeof value === 'string') return value

@@ -38,6 +38,8 @@ const RETRY_MS = 5_000
  */
 export class NodeRuns {
   current: Run
+  /** True when `close` has ended. Until then, the node answers checks. */
+  isClosed = false
   readonly #log: Logger
   readonly #ending = new AbortController()
   #isDraining = false
@@ -89,6 +91,7 @@ export class NodeRuns {
     await this.#closeRun(true)
     // A restart may have failed after it had closed its run.
     await this.current.protocols.close()
+    this.isClosed = true
   }
 
   #closeRun(isLast: boolean): Promise<void> {

@@ -10,6 +10,7 @@ import type { Recorders } from '../telemetry/open-recorders.ts'
 import type { Tracing } from '../telemetry/tracing/tracing.ts'
 import { isServingEnvoy } from './envoy/settings.ts'
 import { Draining } from './http/draining.ts'
+import { RateLimitHeaders } from './http/rate-limit-headers.ts'
 import { Listeners, type ListenersOptions } from './listeners.ts'
 import { liveView } from './live-view.ts'
 import type { ProtocolDependencies } from './protocol-server.ts'
@@ -45,6 +46,9 @@ export class Protocols {
   readonly listeners: Listeners
   readonly checks: Checks
   readonly status: Status
+  /** What the servers work with. Callers in this process use it, too. */
+  readonly dependencies: ProtocolDependencies
+  readonly headers: RateLimitHeaders
   #parts: RunParts
   readonly #runListeners: (() => void)[] = []
   /** Resolves when the next run has taken over, or is overdue. */
@@ -62,7 +66,9 @@ export class Protocols {
     this.lasting = lasting
     this.checks = this.#viewOfChecks()
     this.status = this.#viewOfStatus()
-    this.listeners = new Listeners(this.#dependencies(options), options, lasting.credentials)
+    this.headers = new RateLimitHeaders(this.status, options.headers)
+    this.dependencies = this.#createDependencies(options)
+    this.listeners = new Listeners(this.dependencies, options, lasting.credentials)
     this.#forEachRun(() => this.#watchRun())
   }
 
@@ -136,7 +142,7 @@ export class Protocols {
     )
   }
 
-  #dependencies(options: ListenersOptions): ProtocolDependencies {
+  #createDependencies(options: ListenersOptions): ProtocolDependencies {
     const { checks, status } = this
     const { shedding, log } = this.lasting
     const { recorders } = this.#parts

@@ -1,80 +1,11 @@
 import type { MemberState, Settings } from '../../cluster/message.ts'
-import type { WithValues } from '../base/descriptor-values.ts'
-import type { Adaptation, Adjustment, Rejection } from '../core/limiter/check.ts'
+import type { Adaptation } from '../core/limiter/check.ts'
 import type { OnPartition } from '../core/limiter/policy.ts'
-import type { JointCheck, RuleAnswer, RuleCheck } from '../rules/evaluation/rule-answer.ts'
-import type { KeyUsage, UsageRequest } from '../rules/evaluation/usage.ts'
-import type { RequestFacts } from '../rules/matching/request-facts.ts'
 import type { RuleForwards } from '../telemetry/metrics/overshoot-metrics.ts'
 import type { MissingMember } from '../telemetry/timeline/timeline.ts'
-import type { Reserved, Settled, Unsettled } from './checks/reservations.ts'
-import type { Forgotten, Joined, RefusedOrder } from './cluster/cluster-admin.ts'
 import type { JoinProblem } from './cluster/join-problems.ts'
 import type { RefusalReport } from './cluster/refusal-text.ts'
 import type { DoctorResult } from './status/doctor-result.ts'
-
-/** What programs can ask a node in their own process. */
-export interface RunningNode {
-  readonly name: string
-  /**
-   * Decides a check. The answer is immediate if this node owns the key, has a lease or has cached a
-   * refusal. Otherwise it is a promise, which resolves at the latest after the forward timeouts.
-   * It is also a promise while an earlier adjustment of its key waits for another node.
-   * Never throws or rejects.
-   *
-   * With `all`, all steps take their tokens, or none does. `each` of the answer has the answer of each step.
-   */
-  check(
-    request: WithValues<RuleCheck | JointCheck>,
-  ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
-  /**
-   * Checks a request under all rules that match it; see `VerdictMaker`. Without `cost`, each rule
-   * uses its own. The promise resolves like that of `check`.
-   */
-  checkRequest(
-    facts: WithValues<RequestFacts>,
-    cost?: number,
-  ): RuleAnswer | Rejection | Promise<RuleAnswer | Rejection>
-  /**
-   * Gives tokens of a key back, takes tokens even above the limit, or resets the key. The answer
-   * has the new state of the key. A promise resolves like that of `check`.
-   */
-  adjust(
-    action: Adjustment,
-    request: WithValues<RuleCheck>,
-  ): RuleAnswer | Rejection | Promise<RuleAnswer>
-  /**
-   * Takes tokens, to be settled within `forMs`. Default and maximum: an hour. One id settles all
-   * steps. See `Reservations`.
-   */
-  reserve(
-    request: WithValues<RuleCheck | JointCheck>,
-    forMs?: number,
-  ): Promise<Reserved<RuleAnswer> | Rejection>
-  /**
-   * `cost` can name the rules of the steps. A step that is not named keeps its reserved cost, but its
-   * permits return. For several steps, a plain number must be 0 unless all reserved the same cost.
-   */
-  settle(
-    id: string,
-    cost: number | Readonly<Record<string, number>>,
-  ): Promise<Settled<RuleAnswer> | Unsettled | Rejection>
-  /** What up to 1,000 keys have used of each limit, in their order. It changes nothing. */
-  usage(request: WithValues<UsageRequest>): Promise<KeyUsage[] | Rejection>
-  readiness(): Readiness
-  cluster(): ClusterStatus
-  status(): NodeStatus
-  /** Removes a dead member, by its id or name; see `Membership.forceLeave`. */
-  forget(member: string): Forgotten | RefusedOrder
-  /** Adds a seed. `address` has the same format as in the option `seeds`. */
-  join(address: string): Joined | RefusedOrder
-  /** Returns the counts of a key at this node, for operators. `descriptor` as in a check. */
-  inspect(
-    rule: string,
-    key: string,
-    descriptor?: (name: string) => string | undefined,
-  ): KeyInspection | Rejection
-}
 
 /** A partition or another node's failure never makes a node unready. A node that the others refuse is `joining`. */
 export interface Readiness {

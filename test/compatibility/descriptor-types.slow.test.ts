@@ -44,7 +44,7 @@ test('a program passes on what the option `descriptors` returns', () => {
     void async function (options: ${type}) {
       const descriptors = (await options.descriptors?.(request)) ?? undefined
       await client.refund({ ...ann, descriptors: { ...descriptors, region: 'eu' } })
-      await node.check({ ...ann, descriptor: (name) => descriptors?.[name] })
+      await node.check({ ...ann, descriptors })
     }`,
   )
   expect(errorsOf(functions.join('\n'))).toEqual([])
@@ -55,7 +55,7 @@ function writing(value: string): string[] {
     `client.check({ ...ann, descriptors: { day: ${value} } })`,
     `client.check({ all: [{ ...ann, descriptors: { day: ${value} } }] })`,
     `client.usage({ rule: 'api', keys: [{ key: 'ann', descriptors: { day: ${value} } }] })`,
-    `node.check({ ...ann, descriptor: (name) => (name === 'day' ? ${value} : undefined) })`,
+    `node.check({ ...ann, descriptors: { day: ${value} } })`,
     ...OPTIONS.map((type) => `{ const of: ${type}['descriptors'] = () => ({ day: ${value} }) }`),
   ]
 }

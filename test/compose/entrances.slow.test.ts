@@ -59,16 +59,19 @@ const ENTRANCES: Readonly<Record<string, (node: TestNode) => Promise<Ask>>> = {
   },
   async 'the library'(node) {
     return async (key, headers) => {
-      const answer = await node.check({ rule: 'api', key, ...headers })
-      if (answer.type === 'rejected') throw new Error(answer.detail)
-      if (answer.reason === 'overloaded') return 'overloaded'
+      const answer = await node.client.check({ rule: 'api', key }, headers)
+      if (answer.failure?.code === 'unavailable') return 'overloaded'
       return answer.allowed ? 'allowed' : 'refused'
     }
   },
   async 'the middleware'(node) {
     const app = Fastify()
     onTestFinished(() => app.close())
-    await app.register(rateLimit, { node, rule: 'api', key: ({ headers }) => `${headers.user}` })
+    await app.register(rateLimit, {
+      node: node.client,
+      rule: 'api',
+      key: ({ headers }) => `${headers.user}`,
+    })
     app.get('/', () => 'hello')
     return async (user, headers) => {
       const { statusCode } = await app.inject({ url: '/', headers: { user, ...headers } })
@@ -190,20 +193,19 @@ describe('a node in an overloaded program', () => {
 
   test('refuses checks and reservations with a low priority, and takes nothing', async () => {
     const node = await startNode(RULE, 200)
-    const refusal = { type: 'answer', allowed: false, reason: 'overloaded', retryAfterMs: 1_000 }
-    expect(node.check({ ...check, priority: 'low' })).toMatchObject(refusal)
-    const reserved = await node.reserve({ ...check, priority: 'low' })
-    expect(reserved).toEqual({
-      type: 'reserved',
-      answer: expect.objectContaining(refusal),
-      expiresInMs: 0,
-    })
+    const refusal = { allowed: false, retryAfterMs: 1_000, failure: { code: 'unavailable' } }
+    expect(await node.client.check(check, { priority: 'low' })).toMatchObject(refusal)
+    expect(await node.client.reserve(check, { priority: 'low' })).toMatchObject(refusal)
     expect(node.check(check)).toMatchObject({ remaining: 1 })
   })
 
   test('refuses nothing under a rule in shadow mode', async () => {
-    const node = await startNode({ ...RULE, mode: 'shadow', priority: 'low' }, 200)
-    expect(node.check(check)).toMatchObject({ allowed: true, shadowed: 'overloaded' })
+    const { client } = await startNode({ ...RULE, mode: 'shadow', priority: 'low' }, 200)
+    const passed = { allowed: true, reason: 'shadow' }
+    expect(await client.check(check)).toMatchObject(passed)
+    expect(await client.reserve(check)).toMatchObject(passed)
+    expect(await client.checkAll([check])).toMatchObject([passed])
+    expect(await client.checkKeys({ rule: 'api', keys: ['a'] })).toMatchObject({ allowed: [true] })
   })
 })
 

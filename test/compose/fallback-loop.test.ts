@@ -1,16 +1,16 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Forwarder } from '../../cluster/routing/forwarder.ts'
-import type { RuleAnswer } from '../../src/index.ts'
-import type { TestNode } from '../support/in-process/test-node.ts'
+import type { Decided, WeirNode } from '../../src/index.ts'
 import { sampled } from '../support/quick-sample.ts'
 import { closeNodes, startNodes } from './regions/regional-nodes.ts'
 
-type Call = (node: TestNode, check: { rule: string; key: string }) => unknown
+type Call = (node: WeirNode, check: { rule: string; key: string }) => unknown
 
 const CALLS: Readonly<Record<string, Call>> = {
   check: (node, check) => node.check(check),
-  refund: (node, check) => node.adjust('refund', check),
-  reserve: async (node, check) => Reflect.get(await node.reserve(check), 'answer'),
+  refund: (node, check) => node.refund(check),
+  reserve: (node, check) => node.reserve(check),
+  checkAll: async (node, check) => (await node.checkAll([check]))[0],
 }
 
 test.each(sampled(Object.entries(CALLS)))(
@@ -18,8 +18,8 @@ test.each(sampled(Object.entries(CALLS)))(
   async (_, call) => {
     const nodes = await startNodes([{ name: 'api', limits: [{ rate: '1000/d' }] }], [{}, {}])
     onTestFinished(() => void closeNodes(nodes))
-    const node = nodes[0]?.node as TestNode
-    const check = async (key: string) => (await call(node, { rule: 'api', key })) as RuleAnswer
+    const node = nodes[0]?.node.client as WeirNode
+    const check = async (key: string) => (await call(node, { rule: 'api', key })) as Decided
     let key = 0
     while ((await check(`${key}`)).owner !== 'n2') key += 1
 

@@ -140,7 +140,6 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
       'src/rules/evaluation/rule-answer.ts',
       'src/rules/matching/ip-address.ts',
       'src/rules/matching/ip-network.ts',
-      'src/runtime/node-api.ts',
     ],
     reason: "the middleware runs in other people's programs, so it loads no node",
   },

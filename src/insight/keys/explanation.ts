@@ -6,13 +6,9 @@ import type { Mode, OverrideDefinition } from '../../rules/definition.ts'
 import type { AnswerReason, LimitsInput, RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { LimitUsage } from '../../rules/evaluation/usage.ts'
 import type { RequestFacts } from '../../rules/matching/request-facts.ts'
-import type {
-  KeyInspection,
-  PartitionInspection,
-  RolloutOfKey,
-  RunningNode,
-} from '../../runtime/node-api.ts'
+import type { KeyInspection, PartitionInspection, RolloutOfKey } from '../../runtime/node-api.ts'
 import { rolloutOfKey } from '../../runtime/status/key-inspection.ts'
+import type { Status } from '../../runtime/status/status.ts'
 import { tokensByNode } from '../../runtime/status/tokens-by-node.ts'
 import type { AllotmentOfKey } from '../allotments/allotment-of-key.ts'
 import type { NoVerdict } from './no-verdict.ts'
@@ -106,7 +102,7 @@ export interface NodeUsage {
   readonly heardMsAgo: number | null
 }
 
-export type ExplainableNode = Pick<RunningNode, 'cluster' | 'inspect'> & { readonly book: RuleBook }
+export type ExplainableNode = Pick<Status, 'cluster' | 'inspect'> & { readonly book: RuleBook }
 
 interface NamedKey {
   readonly key: string
@@ -206,7 +202,7 @@ function overrideExplanation({ key, expiresMs, reason }: OverrideDefinition) {
 /** `answer`: undefined if its `remaining` and `limitIndex` refer to other limits than these. */
 function limitExplanations(
   limits: KeyInspection['limits'],
-  members: ReturnType<RunningNode['cluster']>['members'],
+  members: ReturnType<Status['cluster']>['members'],
   answer: RuleAnswer | undefined,
   usage: readonly LimitUsage[],
 ): LimitExplanation[] {

@@ -60,7 +60,7 @@ export function buildDataServer(
 ): HttpServer {
   const { checks, status, tracing, openings, shedding, adaptiveLimits } = dependencies
   const { trustedProxies = LOOPBACK_NETWORKS, certificate, sharesDoors } = options
-  const headers = new RateLimitHeaders(status, options.headers ?? 'draft-11')
+  const headers = new RateLimitHeaders(status, options.headers)
   const isTrustedProxy = createProxyMatcher(trustedProxies)
   const clientAddress = createClientAddressReader({
     isTrustedProxy,

@@ -70,7 +70,7 @@ export class RateLimitHeaders {
   /**
    * `family` applies to rules that do not set `headers`. Rules in shadow mode never get headers.
    */
-  constructor(source: RuleBookSource, family: HeaderFamily) {
+  constructor(source: RuleBookSource, family: HeaderFamily = 'draft-11') {
     this.#source = source
     this.#family = family
     this.#book = source.book

@@ -1,4 +1,3 @@
-import { descriptorText } from '../../base/descriptor-values.ts'
 import {
   BLOCKED,
   type Counting,
@@ -81,7 +80,7 @@ export function findLimits(
   if (exactKey !== undefined) Object.assign(matched, { exactKey })
   const { name, billingDay: template } = entry.rule
   if (template !== undefined) {
-    const given = expandText(template, name, facts, descriptorText)
+    const given = expandText(template, name, facts)
     const billingDay = matched.override?.billingDay ?? (given.type === 'key' ? given.key : '')
     Object.assign(matched, { billingDay })
   }

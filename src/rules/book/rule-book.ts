@@ -203,12 +203,13 @@ export class RuleBook {
   unknownTier(
     rule: string,
     descriptor: (name: string) => string | undefined,
-  ): { name: string; similar: string | undefined } | undefined {
+  ): { name: string; similar?: string } | undefined {
     const entry = this.#entries.get(rule)
     if (entry === undefined) return undefined
     const name = givenTier(entry.rule, factsFromDescriptors(descriptor))
     if (name === undefined || findTier(entry, name) !== undefined) return undefined
-    return { name, similar: nearestWord(foldSelector(name), entry.tiers.keys()) }
+    const similar = nearestWord(foldSelector(name), entry.tiers.keys())
+    return similar === undefined ? { name } : { name, similar }
   }
 
   /**

@@ -150,15 +150,9 @@ function withPrefix(variable: Variable, text: string, lengths: string): Variable
 
 /**
  * Replaces the variables of a template, without encoding the result as a key. Also used for other
- * names, such as that of a tier. In the library, a descriptor can have any type. `toText` converts it; by
- * default `+` does, on which the keys of stored counts depend.
+ * names, such as that of a tier.
  */
-export function expandText(
-  { parts }: KeyTemplate,
-  rule: string,
-  facts: RequestFacts,
-  toText?: (value: string) => string | undefined,
-): Expansion {
+export function expandText({ parts }: KeyTemplate, rule: string, facts: RequestFacts): Expansion {
   let key = ''
   let exactKey: string | undefined
   for (const [index, part] of parts.entries()) {
@@ -167,12 +161,10 @@ export function expandText(
       if (exactKey !== undefined) exactKey += part
       continue
     }
-    const value = variableValue(part, rule, facts)
-    if (value === undefined) return { type: 'missing', missing: variableText(part) }
+    const text = variableValue(part, rule, facts)
+    if (text === undefined) return { type: 'missing', missing: variableText(part) }
     const next = parts[index + 1]
     const needsEscape = typeof next === 'string' && index + 2 < parts.length
-    let text = ''
-    text += toText?.(value) ?? value
     const counted = countedValue(part, text)
     if (counted !== text) exactKey ??= key
     if (exactKey !== undefined) exactKey += needsEscape ? escapeSeparator(text, next) : text

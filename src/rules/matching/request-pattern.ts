@@ -1,4 +1,3 @@
-import { descriptorText } from '../../base/descriptor-values.ts'
 import { canonicalHost } from './host-name.ts'
 import { matchesMethod } from './http-method.ts'
 import { containsNetwork, type Network, networkOf, parseNetwork } from './ip-network.ts'
@@ -117,9 +116,7 @@ export function findMismatch(
     if (mismatch !== undefined) return mismatch
   }
   for (const [name, expected] of pattern.descriptors ?? []) {
-    const given = request.facts.descriptor(name)
-    // A `Date` of the library matches only `*`.
-    const value = typeof given === 'object' ? given : descriptorText(given)
+    const value = request.facts.descriptor(name)
     if (value === undefined || !matchesValue(expected, value)) {
       return { why: 'descriptor', detail: `${name} is ${value ?? 'missing'}, not ${expected}` }
     }

@@ -1,6 +1,5 @@
 import type { Rejection } from '../../core/limiter/check.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
-import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
 import { type RuledCheck, ruleNamesOf } from '../../rules/evaluation/priority-by-rules.ts'
 import type { RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { Priority } from '../../rules/priority.ts'
@@ -24,23 +23,16 @@ export const OVERLOADED_REJECTION: Rejection = {
 }
 
 /**
- * The same as a refusal, for callers in the node's own process. A check passes if none of its rules
- * is enforced. `node`: the name of this node.
+ * For callers in the node's own process: an admission in place of `OVERLOADED_REJECTION`, if none of the rules
+ * of the check is enforced. `node`: the name of this node.
  */
-export function overloadedAnswer(node: string, book: RuleBook, check: RuledCheck): RuleAnswer {
+export function shedShadowAnswer(
+  node: string,
+  book: RuleBook,
+  check: RuledCheck,
+): RuleAnswer | undefined {
   const names = ruleNamesOf(book, check)
   const rules = book.definitions.filter(({ name }) => names.includes(name))
-  const enforced = rules.find(({ mode }) => mode === 'enforce')
-  const waitMs = OVERLOADED_RETRY_AFTER_S * 1_000
-  const refusal = Object.assign(
-    uncountedAnswer(node, (enforced ?? rules[0])?.name ?? '', 'overloaded'),
-    {
-      allowed: false,
-      limit: 0,
-      remaining: 0,
-      retryAfterMs: waitMs,
-      resetMs: waitMs,
-    },
-  )
-  return enforced === undefined ? applyShadowMode(refusal) : refusal
+  if (rules[0] === undefined || rules.some(({ mode }) => mode === 'enforce')) return undefined
+  return uncountedAnswer(node, rules[0].name, 'shadow')
 }

@@ -163,7 +163,7 @@ export class Checks {
     })
   }
 
-  /** See `RunningNode.adjust`. */
+  /** Gives tokens of a key back, takes tokens even above the limit, or resets the key. Answers with its new state. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleAnswer> {
     const count = (result: RuleCheckResult) =>
       this.#recorder.finishAdjustment(action, check, result)
@@ -173,8 +173,8 @@ export class Checks {
   }
 
   /**
-   * See `RunningNode.reserve`. It counts as a check, too. Its latency is not recorded, because it
-   * always passes through a promise.
+   * Takes tokens, to be settled within `forMs`. Default and maximum: an hour. It counts as a check, too.
+   * Its latency is not recorded, because it always passes through a promise.
    */
   async reserve(
     check: RuleCheck | JointCheck,
@@ -190,7 +190,10 @@ export class Checks {
     return result
   }
 
-  /** See `RunningNode.settle`. */
+  /**
+   * `used` can name the rules of the steps. A step that is not named keeps its reserved cost, but its
+   * permits return. For several steps, a plain number must be 0 unless all reserved the same cost.
+   */
   async settle(id: string, used: UsedTokens): Promise<Settled<RuleAnswer> | Unsettled | Rejection> {
     const result = await this.#reservations.settle(id, used, () => this.#evaluator)
     if (result.type === 'settled' && !result.again)

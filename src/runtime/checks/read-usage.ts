@@ -44,8 +44,8 @@ export async function readUsage(
     const unknownTier = matched?.tier === undefined ? undefined : unknownTiers[index]
     read.push({
       key: texts[index] as string,
-      tier: matched?.tier,
-      usage,
+      ...(matched?.tier !== undefined && { tier: matched.tier }),
+      ...(usage && { usage }),
       consistency,
       ...(unknownTier && { unknownTier }),
     })

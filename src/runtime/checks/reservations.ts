@@ -83,7 +83,7 @@ interface Change {
   readonly ageMs: number
 }
 
-/** Turns the verdict of a check into a reservation. `forMs`: see `RunningNode.reserve`. */
+/** Turns the verdict of a check into a reservation. `forMs`: see `Checks.reserve`. */
 export type Reserve = (
   verdict: Verdict,
   forMs: number | undefined,

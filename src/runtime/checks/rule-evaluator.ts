@@ -114,7 +114,7 @@ export class RuleEvaluator {
     return 'code' in group ? group : this.verdicts.validate(group)
   }
 
-  /** See `RunningNode.adjust`. */
+  /** See `Checks.adjust`. */
   adjust(action: Adjustment, check: ConfiguredCheck): RuleCheckResult | Promise<RuleCheckResult> {
     const named = this.#adjustKey(action, check)
     const key = secondKeyOf(this.book, action, check)

@@ -116,7 +116,7 @@ export class Status {
     return nodeStatus(driver.core, own, driver.timeMs())
   }
 
-  /** See `RunningNode.inspect`. */
+  /** The counts of a key at this node, for operators. */
   inspect(
     rule: string,
     key: string,

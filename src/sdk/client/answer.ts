@@ -111,12 +111,11 @@ export function parseBatchAnswers(body: unknown, count: number): (Decided | Reje
 }
 
 /** @throws LimiterFailure if this is not the response of a node. */
-export function parseKeyUsages(body: unknown, keys: readonly string[]): KeyUsage[] {
+export function parseKeyUsages(body: unknown, count: number): KeyUsage[] {
   const found = isObject(body) ? body.keys : undefined
-  if (!Array.isArray(found) || found.length !== keys.length || !found.every(isObject))
+  if (!Array.isArray(found) || found.length !== count || !found.every(isObject))
     throw invalidAnswer()
-  // The node knows only the hash of a long key.
-  return found.map((one, index) => ({ ...one, key: keys[index] }) as KeyUsage)
+  return found as unknown as KeyUsage[]
 }
 
 /** Checks only the fields that programs rely on, because other versions may have different ones. */

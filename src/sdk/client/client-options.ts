@@ -27,7 +27,7 @@ export const COMMON_OPTIONS: OptionSpec<CommonClientOptions> = {
 }
 
 const TOKEN_VARIABLE = 'WEIR_TOKEN'
-const DEADLINE_MS_DEFAULT = 500
+export const DEADLINE_MS_DEFAULT = 500
 const DEADLINE_MS_MAX = 60_000
 
 /**

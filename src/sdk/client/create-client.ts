@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { openFilesMax } from '../../base/open-files.ts'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
-import { FieldWarnings } from '../../base/options/field-warnings.ts'
+import { checkFieldWarnings } from './check-fields.ts'
 import type { Client } from './client.ts'
 import {
   COMMON_OPTIONS,
@@ -35,20 +35,6 @@ export const CLIENT_OPTIONS: OptionSpec<ClientOptions> = {
   tls: undefined,
 }
 
-const CHECK_FIELDS = [
-  'all',
-  'rule',
-  'key',
-  'keys',
-  'cost',
-  'descriptors',
-  'limits',
-  'forMs',
-  'compare',
-  'maxWaitMs',
-  'usage',
-]
-
 const HELD_CALLS_MAX = 2_000
 
 /**
@@ -74,6 +60,6 @@ export function createClient(options: WithDefaultUrl<ClientOptions>): Client {
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     isLongLived: true,
     heldCallsMax,
-    fieldWarnings: new FieldWarnings('client', CHECK_FIELDS),
+    fieldWarnings: checkFieldWarnings('client'),
   })
 }

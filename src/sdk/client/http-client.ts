@@ -1,66 +1,52 @@
-import type { Id } from '../../base/descriptor-values.ts'
-import type { FieldWarnings } from '../../base/options/field-warnings.ts'
 import type { LoadReport } from '../../control/adaptive/controller/load-totals.ts'
 import {
-  type BatchAnswer,
-  type ClientAnswer,
   type Decided,
-  type FailedAdjustment,
-  type FallbackAnswer,
-  type FallbackReservation,
-  isObject,
+  type DecidedReservation,
+  type KeyUsage,
   type NodeAnswer,
   parseAnswer,
   parseBatchAnswers,
   parseDecision,
   parseKeyUsages,
   type RejectedCheck,
-  type ReserveAnswer,
   type SettledReservation,
-  type UsageAnswer,
 } from './answer.ts'
-import type {
-  CallOptions,
-  Check,
-  Client,
-  KeysCheck,
-  Refund,
-  ReserveCheck,
-  ReserveStepsCheck,
-  Settlement,
-  Step,
-  StepsCheck,
-  StepsSettlement,
-  UsageQuestion,
-} from './client.ts'
-import { assertOnFailure } from './client-options.ts'
-import { isRuleFailure, LimiterFailure } from './failure.ts'
+import {
+  abortable,
+  assertCallOptions,
+  BaseClient,
+  type BaseClientOptions,
+  type Handling,
+  NO_OPTIONS,
+  traceparentOf,
+} from './base-client.ts'
+import type { Check, Client, StepsCheck } from './client.ts'
+import { LimiterFailure } from './failure.ts'
 import { FailureCounter } from './failure-counter.ts'
-import { descriptorTexts, fittingKey, keyText, type Sha256 } from './keys.ts'
-import { fallbackKeys, type KeysAnswer, parseKeysAnswer } from './keys-answer.ts'
-import { loggedFailures, OutageLog, ruleFailureText } from './outage-log.ts'
+import { type DecidedKeys, parseKeysAnswer } from './keys-answer.ts'
 import { noteEndpoints } from './own-requests.ts'
 import { isLikeNode } from './platform.ts'
-import { PRIORITIES } from './priority.ts'
-import { type CheckBody, firstStepOf, isJoint, probeBodyOf, toRequestBody } from './request-body.ts'
+import {
+  type AdjustmentBody,
+  type CheckBody,
+  firstStepOf,
+  type KeysBody,
+  probeBodyOf,
+  type SettlementBody,
+  type UsageBody,
+} from './request-body.ts'
 import { CIRCUIT_PROBE_MS } from './routing/circuit-breaker.ts'
 import { type Hold, type NodeRequest, sendWithFailover } from './routing/failover.ts'
 import { Router } from './routing/router.ts'
 import type { Upstream } from './routing/upstream.ts'
-import { waitForSlot } from './wait-for-slot.ts'
-import { warn } from './warn.ts'
-import { WarningLog } from './warning-log.ts'
 
-export interface HttpClientOptions {
-  readonly onFailure: 'open' | 'closed'
+export interface HttpClientOptions extends BaseClientOptions {
   readonly deadlineMs: number
-  readonly sha256: Sha256
   /**
    * Whether the program runs between its requests. Only then the client learns the owners of keys,
    * and always probes failed nodes in the background. A serverless host would cancel such a probe.
    */
   readonly isLongLived: boolean
-  readonly fieldWarnings?: FieldWarnings
   /**
    * Maximum number of calls that nodes hold until their turn. Each needs a connection. Further calls
    * get an answer at once and ask again, so they lose their place in the order.
@@ -68,28 +54,28 @@ export interface HttpClientOptions {
   readonly heldCallsMax?: number
 }
 
-/** One call: its request, and the answer if the limiter fails. */
-interface Call<Result> extends NodeRequest<Result> {
+/** The request of one call. */
+interface Call<Reply> extends NodeRequest<Reply> {
   /** Where the owner of the key is remembered. */
   readonly slot?: number | undefined
   /** A request without effect, to check whether a node is back. */
   probe(): ProbeRequest
-  fallback(failure: LimiterFailure): Result
 }
 
 /** A call about one key, or about the keys of a joint check. */
-interface KeyCall<Fallback> extends Pick<Call<Fallback>, 'path' | 'isRepeatable' | 'fallback'> {
+interface KeyCall extends Pick<Call<unknown>, 'path' | 'isRepeatable'> {
   /** The body of the request. */
   readonly check: CheckBody
   /** Whether the node should hold the check for up to its `maxWaitMs`. */
   readonly waits?: boolean
+  /** Whether the response describes no limits in its header fields. */
+  readonly lacksHeaders?: boolean
 }
 
 type ProbeRequest = Pick<NodeRequest<unknown>, 'path' | 'body'>
 
 /** A quarter of the open files that many systems allow a program. */
 const HELD_CALLS_DEFAULT = 256
-const NO_OPTIONS: CallOptions = {}
 const CHECK_PATH = '/v1/check'
 const RESERVE_PATH = '/v1/reserve'
 const USAGE_PATH = '/v1/usage'
@@ -97,16 +83,12 @@ const USAGE_PATH = '/v1/usage'
 const MAX_WAIT_MS = 60_000
 /** Characters of a check on a stream. A longer one may be above the limit of a request. */
 const STREAMED_LENGTH_MAX = 4_096
-/** W3C Trace Context, section 3.2. A later version may add fields. */
-const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(?:-[\w-]{0,64})?$/
 
 /** The calls of `weir/client` and `weir/fetch`, which bring their own pools. */
-export class HttpClient implements Client {
+export class HttpClient extends BaseClient implements Client {
   readonly #upstreams: readonly Upstream[]
   readonly #router: Router
   readonly #options: HttpClientOptions
-  readonly #outageLogs = { open: new OutageLog('open'), closed: new OutageLog('closed') }
-  readonly #ruleLog = new WarningLog(warn)
   readonly #failures = new FailureCounter()
   readonly #probesInBackground: boolean
   #running = 0
@@ -115,6 +97,7 @@ export class HttpClient implements Client {
   #closed: Promise<void> | undefined
 
   constructor(upstreams: readonly Upstream[], options: HttpClientOptions) {
+    super(options)
     this.#upstreams = upstreams
     this.#router = new Router(upstreams, options.isLongLived)
     this.#options = options
@@ -132,35 +115,11 @@ export class HttpClient implements Client {
     this.#failures.addUntrustedProxy()
   }
 
-  check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer> {
-    try {
-      return this.#check(this.#toBody(check), false, options)
-    } catch (error) {
-      return Promise.reject(error)
-    }
+  protected override countFailures(checks: number): void {
+    this.#failures.add(checks)
   }
 
-  async slot(
-    check: (Check<Id> | StepsCheck<Id>) & { readonly maxWaitMs: number },
-    options?: CallOptions,
-  ): Promise<ClientAnswer> {
-    if (check.maxWaitMs === undefined) {
-      throw new Error('slot: missing "maxWaitMs": say how long the work may wait')
-    }
-    const body = this.#toBody(check)
-    const last = await waitForSlot({
-      maxWaitMs: check.maxWaitMs,
-      ask: (maxWaitMs) => this.#check({ ...body, maxWaitMs }, true, options),
-      answerOf: (answer) => answer,
-      signal: options?.signal,
-      overloadedForMs: () => this.#overloadedForMs(),
-      abandon: (answer, ageMs) => this.#returnPermits(body, answer, ageMs),
-    })
-    if (last.failure !== undefined) this.#failures.add(1)
-    return last.failure === undefined && last.delayMs ? { ...last, delayMs: 0 } : last
-  }
-
-  #overloadedForMs(): number {
+  protected override overloadedForMs(): number {
     const nowMs = performance.now()
     const pauses = this.#upstreams.map(({ circuitBreaker }) =>
       circuitBreaker.overloadedForMs(nowMs),
@@ -168,202 +127,121 @@ export class HttpClient implements Client {
     return Math.max(0, ...pauses)
   }
 
-  /** For work that has its turn, but does not start. */
-  #returnPermits(check: Check | StepsCheck, answer: ClientAnswer, ageMs: number): void {
-    if (answer.failure !== undefined) return
-    const steps = isJoint(check) ? check.all : [{ ...check, maxWaitMs: undefined }]
-    steps.forEach((step, at) => {
-      if ((answer.steps?.[at] ?? answer).permit)
-        this.refund({ ...step, ageMs }).catch(() => undefined)
-    })
+  protected override retryInMs(): number {
+    const nowMs = performance.now()
+    const pauses = this.#upstreams.map(({ circuitBreaker }) => circuitBreaker.retryInMs(nowMs))
+    return Math.ceil(Math.min(...pauses)) || CIRCUIT_PROBE_MS
   }
 
-  #check(check: CheckBody, waits: boolean, options?: CallOptions): Promise<ClientAnswer> {
-    return this.#callForKey<FallbackAnswer>(
+  protected override sendCheck<Result>(
+    check: CheckBody,
+    handling: Handling<NodeAnswer, Result>,
+    waits: boolean,
+  ): Promise<Result> {
+    return this.#callForKey({ path: CHECK_PATH, check, waits, isRepeatable: true }, handling)
+  }
+
+  protected override sendChecks<Result>(
+    checks: readonly CheckBody[],
+    handling: Handling<(Decided | RejectedCheck)[], Result>,
+  ): Promise<Result> {
+    return this.#call(
       {
         path: CHECK_PATH,
-        check,
-        waits,
+        body: JSON.stringify({ checks }),
         isRepeatable: true,
-        fallback: (failure) => this.#fallbackOf(check, failure, waits, options),
+        parse: ({ body }) => parseBatchAnswers(body, checks.length),
+        probe: () => probeOf(checks[0]),
       },
-      options,
+      handling,
     )
   }
 
-  async checkAll(
-    checks: readonly (Check<Id> | StepsCheck<Id>)[],
-    options?: CallOptions,
-  ): Promise<BatchAnswer[]> {
-    const bodies = checks.map((check) => this.#toBody(check))
-    return this.#call<BatchAnswer[]>(
+  protected override sendKeys<Result>(
+    check: KeysBody,
+    handling: Handling<DecidedKeys, Result>,
+  ): Promise<Result> {
+    const { rule, keys, descriptors, limits } = check
+    return this.#call(
       {
         path: CHECK_PATH,
-        body: JSON.stringify({ checks: bodies }),
-        isRepeatable: true,
-        parse: ({ body }) =>
-          parseBatchAnswers(body, checks.length).map((answer, index) =>
-            this.#withFallback(answer, firstStepOf(bodies[index]).rule, options),
-          ),
-        probe: () => probeOf(bodies[0]),
-        fallback: (failure) =>
-          bodies.map((check) => this.#fallback(firstStepOf(check).rule, failure, options)),
-      },
-      options,
-    )
-  }
-
-  async checkKeys(check: KeysCheck, options?: CallOptions): Promise<KeysAnswer> {
-    this.#options.fieldWarnings?.examine(check)
-    const { rule, cost, limits } = check
-    const descriptors = descriptorTexts(check.descriptors)
-    const fit = (key: Id) => fittingKey(key, this.#options.sha256)
-    const keys = Array.isArray(check.keys) ? check.keys.map(fit) : (check.keys as readonly string[])
-    return this.#call<KeysAnswer>(
-      {
-        path: CHECK_PATH,
-        body: JSON.stringify({ rule, keys, cost, descriptors, limits }),
+        body: JSON.stringify(check),
         isRepeatable: true,
         parse: ({ body }) => parseKeysAnswer(body, keys.length),
         probe: () => probeOf({ rule, key: keys?.[0] ?? '', descriptors, limits }),
-        fallback: (failure) =>
-          fallbackKeys(this.#fallback(rule, failure, options, keys.length), keys.length),
       },
-      options,
+      handling,
     )
   }
 
-  async usage(question: UsageQuestion, options?: CallOptions): Promise<UsageAnswer> {
-    const { rule, limits } = question
-    const includeBlocked = question.includeBlocked || undefined
-    const descriptors = descriptorTexts(question.descriptors)
-    if (!Array.isArray(question.keys)) throw new Error('usage: "keys" must be a list of keys')
-    const asked = (question.keys as UsageQuestion['keys']).map((one): Omit<Step, 'rule'> => {
-      const isQuestion = typeof one === 'object' && one !== null && 'key' in one
-      return isQuestion ? { ...one, key: keyText(one.key) } : { key: keyText(one) }
-    })
-    const keys = asked.map((one) => {
-      const key = fittingKey(one.key, this.#options.sha256)
-      return { key, descriptors: descriptorTexts(one.descriptors), limits: one.limits }
-    })
-    return this.#call<UsageAnswer>(
+  protected override sendUsage<Result>(
+    question: UsageBody,
+    handling: Handling<readonly KeyUsage[], Result>,
+  ): Promise<Result> {
+    const { rule, keys } = question
+    return this.#call(
       {
         path: USAGE_PATH,
-        body: JSON.stringify({ rule, keys, descriptors, limits, includeBlocked }),
+        body: JSON.stringify(question),
         isRepeatable: true,
-        parse: ({ body }) => ({
-          keys: parseKeyUsages(
-            body,
-            asked.map(({ key }) => key),
-          ),
-        }),
+        parse: ({ body }) => parseKeyUsages(body, keys.length),
         probe: () => probeOf({ rule, key: rule }),
-        fallback: ({ code, message }) => ({ failure: { code, detail: message } }),
       },
-      options,
+      handling,
     )
   }
 
-  async reserve(
-    check: ReserveCheck | ReserveStepsCheck,
-    options?: CallOptions,
-  ): Promise<ReserveAnswer> {
-    const body = { ...this.#toBody(check), forMs: check.forMs }
-    if (check.maxWaitMs === undefined) return this.#reserve(body, false, options)
-    const last = await waitForSlot({
-      maxWaitMs: check.maxWaitMs,
-      ask: (maxWaitMs) => this.#reserve({ ...body, maxWaitMs }, true, options),
-      answerOf: (answer) => answer,
-      signal: options?.signal,
-      overloadedForMs: () => this.#overloadedForMs(),
-      abandon: ({ reservation }) => {
-        this.settle({ reservation, cost: 0 }).catch(() => undefined)
-      },
-    })
-    if (last.failure !== undefined) this.#failures.add(1)
-    if (last.failure !== undefined || !last.delayMs) return last
-    const { expiresInMs, delayMs } = last
-    const rest = expiresInMs !== undefined && { expiresInMs: Math.max(0, expiresInMs - delayMs) }
-    return { ...last, delayMs: 0, ...rest }
-  }
-
-  #reserve(check: CheckBody, waits: boolean, options?: CallOptions): Promise<ReserveAnswer> {
-    return this.#callForKey<FallbackReservation>(
-      {
-        path: RESERVE_PATH,
-        check,
-        waits: true,
-        isRepeatable: false,
-        fallback: (failure): FallbackAnswer => this.#fallbackOf(check, failure, waits, options),
-      },
-      options,
+  protected override sendReservation<Result>(
+    check: CheckBody,
+    handling: Handling<DecidedReservation, Result>,
+  ): Promise<Result> {
+    return this.#callForKey(
+      { path: RESERVE_PATH, check, waits: true, isRepeatable: false },
+      handling,
     )
   }
 
-  async settle(
-    settlement: Settlement | StepsSettlement,
-    options?: CallOptions,
-  ): Promise<SettledReservation | FailedAdjustment | undefined> {
-    if (!isObject(settlement)) throw new Error('settle: pass one object: { reservation, cost }')
-    const { reservation, cost, costs } = settlement as Settlement & Partial<StepsSettlement>
-    if (reservation === undefined) {
-      if ('reservation' in settlement) return undefined
-      throw new Error('settle: missing "reservation": pass that of the answer to reserve')
-    }
-    const request = { path: '/v1/settle', body: JSON.stringify({ reservation, cost, costs }) }
-    return this.#call<SettledReservation | FailedAdjustment>(
+  protected override sendSettlement<Result>(
+    settlement: SettlementBody,
+    handling: Handling<SettledReservation, Result>,
+  ): Promise<Result> {
+    const request = { path: '/v1/settle', body: JSON.stringify(settlement) }
+    return this.#call(
       {
         ...request,
         isRepeatable: true,
         parse: ({ body }) => parseDecision(body) as SettledReservation,
         // Only the first settlement has an effect.
         probe: () => request,
-        fallback: toFailedAdjustment,
       },
-      options,
+      handling,
     )
   }
 
-  async refund(check: Refund, options?: CallOptions): Promise<Decided | FailedAdjustment> {
-    const body = Object.assign(this.#toAdjustment(check), { ageMs: check.ageMs })
-    return this.#callForKey<FailedAdjustment>(
-      { ...ADJUSTMENT, path: '/v1/refund', check: body },
-      options,
-    )
+  protected override sendAdjustment<Result>(
+    check: AdjustmentBody,
+    handling: Handling<Decided, Result>,
+    action: 'refund' | 'penalty',
+  ): Promise<Result> {
+    const call = { path: `/v1/${action}`, check, isRepeatable: false, lacksHeaders: true }
+    return this.#callForKey(call, handling)
   }
 
-  async penalty(check: Check<Id>, options?: CallOptions): Promise<Decided | FailedAdjustment> {
-    return this.#callForKey<FailedAdjustment>(
-      { ...ADJUSTMENT, path: '/v1/penalty', check: this.#toAdjustment(check) },
-      options,
-    )
-  }
-
-  async report({ rule, requests }: LoadReport, options?: CallOptions): Promise<boolean> {
-    return this.#call<boolean>(
+  protected override sendReport<Result>(
+    report: LoadReport,
+    handling: Handling<void, Result>,
+  ): Promise<Result> {
+    const { rule } = report
+    return this.#call(
       {
         path: '/v1/report',
-        body: JSON.stringify({ rule, requests }),
+        body: JSON.stringify(report),
         isRepeatable: false,
-        parse: () => true,
+        parse: () => undefined,
         probe: () => probeOf({ rule, key: rule }),
-        fallback: () => false,
       },
-      options,
+      handling,
     )
-  }
-
-  #toBody(check: Check<Id> | StepsCheck<Id>): Check | StepsCheck {
-    this.#options.fieldWarnings?.examine(check)
-    if (isJoint(check) && Array.isArray(check.all)) {
-      for (const step of check.all) this.#options.fieldWarnings?.examine(step)
-    }
-    return toRequestBody(check, this.#options.sha256)
-  }
-
-  /** Programs often give back what they have checked, with the same object. */
-  #toAdjustment(check: Check<Id>): Check | StepsCheck {
-    return { ...this.#toBody(check), usage: undefined }
   }
 
   close(): Promise<void> {
@@ -375,15 +253,15 @@ export class HttpClient implements Client {
    * Asks the owner of the key, if it is known, and learns from the answer who owns it. Every check
    * takes this path. Copying the call with a spread or rest element would cost as much as all else.
    */
-  #callForKey<Fallback>(
-    { path, check, waits, isRepeatable, fallback }: KeyCall<Fallback>,
-    options?: CallOptions,
-  ): Promise<NodeAnswer | Fallback> {
+  #callForKey<Result>(
+    { path, check, waits, isRepeatable, lacksHeaders }: KeyCall,
+    handling: Handling<NodeAnswer, Result>,
+  ): Promise<Result> {
     const { rule, key } = firstStepOf(check)
     const slot = this.#router.slotOf(rule, key)
-    const hold = waits ? this.#holdOf(check, options?.signal) : undefined
+    const hold = waits ? this.#holdOf(check, handling.options?.signal) : undefined
     const body = JSON.stringify(check)
-    return this.#call<NodeAnswer | Fallback>(
+    return this.#call(
       {
         path,
         body,
@@ -394,14 +272,13 @@ export class HttpClient implements Client {
         queueMs: waits && hold === undefined ? check.maxWaitMs : undefined,
         slot,
         parse: (reply, upstream) => {
-          const answer = parseAnswer(reply.body, reply.headers)
+          const answer = parseAnswer(reply.body, lacksHeaders ? undefined : reply.headers)
           this.#router.learn(slot, upstream, answer.steps?.[0] ?? answer)
           return answer
         },
         probe: () => probeOf(check),
-        fallback,
       },
-      options,
+      handling,
     )
   }
 
@@ -417,16 +294,12 @@ export class HttpClient implements Client {
   }
 
   /** Every check takes this path, so it makes only one promise. */
-  #call<Result>(call: Call<Result>, options: CallOptions = NO_OPTIONS): Promise<Result> {
-    const { signal, priority, onFailure } = options
-    if (onFailure !== undefined) assertOnFailure(onFailure)
+  #call<Reply, Result>(call: Call<Reply>, handling: Handling<Reply, Result>): Promise<Result> {
+    const { options = NO_OPTIONS } = handling
     if (this.#closed !== undefined) throw new Error('The client is closed: create another one.')
-    if (priority !== undefined && !PRIORITIES.includes(priority)) {
-      throw new Error(`priority ${JSON.stringify(priority)}: use ${PRIORITIES.join(', ')}`)
-    }
-    signal?.throwIfAborted()
-    // The value usually comes from a header of the application's client, so a wrong one is no error.
-    const traceparent = options.traceparent ? TRACEPARENT.exec(options.traceparent)?.[0] : undefined
+    assertCallOptions(options)
+    const { signal, priority } = options
+    const traceparent = traceparentOf(options)
     const sendOptions = { deadlineMs: this.#options.deadlineMs, priority, traceparent }
     const onProbe = this.#probesInBackground
       ? (upstream: Upstream) => this.#probe(upstream, call.probe())
@@ -439,15 +312,15 @@ export class HttpClient implements Client {
       sendWithFailover(call, candidates, sendOptions, {
         resolve: (value) => {
           this.#onEnd(held)
-          this.#outageLogs.open.onAnswer()
-          this.#outageLogs.closed.onAnswer()
-          resolve(value)
+          this.endOutage()
+          resolve(handling.answer(value))
         },
         reject: (error) => {
           this.#onEnd(held)
           this.#router.onCallFailed()
           // A fallback throws for some mistakes of the caller, and this runs outside any promise.
-          if (error instanceof LimiterFailure) resolve(Promise.resolve(error).then(call.fallback))
+          if (error instanceof LimiterFailure)
+            resolve(Promise.resolve(error).then(handling.fallback))
           else reject(error)
         },
       })
@@ -468,7 +341,7 @@ export class HttpClient implements Client {
     // The circuit breaker records the result.
     const onEnd = () => this.#onEnd(0)
     const reject = (failure: unknown) => {
-      for (const log of Object.values(this.#outageLogs)) log.onProbeFailure(failure)
+      for (const log of Object.values(this.outageLogs)) log.onProbeFailure(failure)
       onEnd()
     }
     sendWithFailover(
@@ -493,88 +366,8 @@ export class HttpClient implements Client {
     }
     for (const upstream of this.#upstreams) upstream.destroy()
   }
-
-  /** Replaces the rejection of a check that is no error of the caller. */
-  #withFallback(answer: Decided | RejectedCheck, rule: string, options?: CallOptions): BatchAnswer {
-    if (!('error' in answer)) return answer
-    const { code: given, detail } = answer.error
-    if (given !== 'overloaded' && !isRuleFailure(given)) return answer
-    const code = given === 'overloaded' ? 'unavailable' : given
-    return this.#fallback(rule, new LimiterFailure(detail, { code, mayBeCounted: false }), options)
-  }
-
-  /** A call that waits may ask again after a failure, so it counts only its last answer. */
-  #fallbackOf(
-    check: CheckBody,
-    cause: LimiterFailure,
-    waits: boolean,
-    options?: CallOptions,
-  ): FallbackAnswer {
-    if (!waits) this.#failures.add(1)
-    return this.#uncountedFallback(firstStepOf(check).rule, cause, options, 1)
-  }
-
-  #fallback(
-    rule: string,
-    cause: LimiterFailure,
-    options?: CallOptions,
-    checks = 1,
-  ): FallbackAnswer {
-    this.#failures.add(checks)
-    return this.#uncountedFallback(rule, cause, options, checks)
-  }
-
-  #uncountedFallback(
-    rule: string,
-    cause: LimiterFailure,
-    options: CallOptions | undefined,
-    checks: number,
-  ): FallbackAnswer {
-    const onFailure = options?.onFailure ?? this.#options.onFailure
-    const failure = { code: cause.code, detail: cause.message }
-    const answer: FallbackAnswer =
-      onFailure === 'open'
-        ? { allowed: true, rule, reason: 'fallback_open', retryAfterMs: 0, failure }
-        : { allowed: false, rule, reason: 'overloaded', retryAfterMs: this.#retryInMs(), failure }
-    if (isRuleFailure(cause.code)) {
-      const text = ruleFailureText(answer)
-      this.#ruleLog.everyMinute(text, text)
-    } else this.#outageLogs[onFailure].onFallback(cause, checks)
-    loggedFailures.add(failure)
-    return answer
-  }
-
-  #retryInMs(): number {
-    const nowMs = performance.now()
-    const pauses = this.#upstreams.map(({ circuitBreaker }) => circuitBreaker.retryInMs(nowMs))
-    return Math.ceil(Math.min(...pauses)) || CIRCUIT_PROBE_MS
-  }
 }
-
-function toFailedAdjustment(failure: LimiterFailure): FailedAdjustment {
-  const { code, message, mayBeCounted } = failure
-  return { failure: { code, detail: message, mayBeCounted } }
-}
-
-const ADJUSTMENT = { isRepeatable: false, fallback: toFailedAdjustment }
 
 function probeOf(check: Check | StepsCheck | undefined): ProbeRequest {
   return { path: CHECK_PATH, body: JSON.stringify(probeBodyOf(check)) }
-}
-
-/**
- * Ends only the wait of the caller. The call continues, so that its result is known for the next
- * calls.
- */
-async function abortable<Result>(promise: Promise<Result>, signal: AbortSignal): Promise<Result> {
-  let stop = (): void => undefined
-  const aborted = new Promise<never>((_, reject) => {
-    stop = () => reject(signal.reason)
-    signal.addEventListener('abort', stop, { once: true })
-  })
-  try {
-    return await Promise.race([promise, aborted])
-  } finally {
-    signal.removeEventListener('abort', stop)
-  }
 }

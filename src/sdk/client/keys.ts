@@ -33,13 +33,14 @@ export function descriptorTexts(values: DescriptorValues | undefined): Texts {
   let texts: Record<string, unknown> | undefined
   for (const name in values) {
     const value = values[name]
-    if (typeof value === 'string' || value === undefined) continue
+    if (typeof value === 'string') continue
     const text = descriptorText(value)
-    if (typeof text !== 'string' && value !== null) {
+    if (typeof text !== 'string' && value !== null && value !== undefined) {
       throw noId('invalid_request', `the descriptor "${name}"`, value)
     }
     texts ??= { ...values }
-    texts[name] = text ?? undefined
+    if (typeof text === 'string') texts[name] = text
+    else delete texts[name]
   }
   return (texts ?? values) as Texts
 }

@@ -1,3 +1,6 @@
+/** A program can have several copies of this class: as CommonJS and ES module, or in its bundles. */
+const BRAND = Symbol.for('weir.WeirRequestError')
+
 /**
  * An error of the caller, to which `onFailure` does not apply: an invalid key, a cost above the
  * burst, or a wrong token. Nothing was counted.
@@ -8,7 +11,7 @@ export class WeirRequestError extends Error {
   /** What is wrong, where, and how to fix it. */
   readonly detail: string
   /**
-   * The status of the response, or 400 for a node in this process. It is not named `status`,
+   * The status that a node gives to this error. It is not named `status`,
    * because frameworks would use that for the response to their own client.
    */
   readonly httpStatus: number
@@ -21,3 +24,11 @@ export class WeirRequestError extends Error {
     this.httpStatus = httpStatus
   }
 }
+
+Object.defineProperty(WeirRequestError.prototype, BRAND, { value: true })
+Object.defineProperty(WeirRequestError, Symbol.hasInstance, {
+  value(this: typeof WeirRequestError, value: unknown): boolean {
+    if (this === WeirRequestError) return BRAND in Object(value)
+    return Object.prototype.isPrototypeOf.call(this.prototype, value as object)
+  },
+})

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { factsFromDescriptors } from '../../../src/rules/matching/request-facts.ts'
 import { createClient } from '../../../src/sdk/client/index.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { startTestNode } from '../../support/in-process/test-node.ts'
@@ -25,7 +24,7 @@ async function start() {
   const clock = { nowMs: () => Date.UTC(2026, 2, 5) }
   const node = await startTestNode({ rules, clock })
   onTestFinished(() => node.close())
-  return node
+  return node.client
 }
 
 test('the client and the library read a Date and numbers as the same billing day', async () => {
@@ -35,16 +34,16 @@ test('the client and the library read a Date and numbers as the same billing day
   onTestFinished(() => client.close())
   const forms = [new Date('2026-01-31T09:30Z'), 1_769_851_800, 1_769_851_800_000, 1_769_851_800n]
   for (const [at, since] of forms.entries()) {
-    const [rule, key, descriptors, descriptor] = ['api', `key-${at}`, { since }, () => since]
-    await node.check({ rule, key, descriptor })
-    await node.check({ all: [{ rule, key, descriptor }] })
+    const [rule, key, descriptors] = ['api', `key-${at}`, { since }]
+    await node.check({ rule, key, descriptors })
+    await node.check({ all: [{ rule, key, descriptors }] })
     await client.check({ rule, key, descriptors })
     await client.reserve({ all: [{ rule, key, descriptors }] })
     await client.checkAll([{ rule, key, descriptors }])
     await client.checkKeys({ rule, keys: [key], descriptors })
     await client.penalty({ rule, key, descriptors })
     const keys = [{ usage: [{ used: 7, renews: '2026-03-31T09:30:00.000Z' }] }]
-    expect(await node.usage({ rule, keys: [key], descriptor })).toMatchObject(keys)
+    expect(await node.usage({ rule, keys: [key], descriptors })).toMatchObject({ keys })
     expect(await client.usage({ rule, keys: [key], descriptors })).toMatchObject({ keys })
     expect(await client.usage({ rule, keys: [{ key, descriptors }] })).toMatchObject({ keys })
   }
@@ -62,7 +61,8 @@ test.each([
   [new Date(1_769_851_800), 'a year from 1971'],
   [17, 'a number has 9 or 10 digits'],
 ])('the billing day %s is refused with its reason', async (since, reason) => {
-  expect(await (await start()).check({ ...CHECK, descriptor: () => since })).toMatchObject({
+  const node = await start()
+  await expect(node.check({ ...CHECK, descriptors: { since } })).rejects.toMatchObject({
     code: 'invalid_billing_day',
     detail: expect.stringContaining(reason),
   })
@@ -76,12 +76,11 @@ test('new limits with a time without separators are refused', async () => {
   expect(`${lines}`).toContain('its separators are missing: write 2026-01-17T09:30')
 })
 
-test('a Date in the library keeps its text in keys, and matches only *', async () => {
+test('a Date and a number count as their text in the keys of a request', async () => {
   const node = await start()
-  const facts = factsFromDescriptors(() => undefined)
-  const at = new Date('2026-01-31T09:30Z')
-  expect(await node.checkRequest({ ...facts, descriptor: () => at })).toMatchObject({ rule: 'any' })
-  expect(await node.check({ rule: 'any', key: `${at}` })).toMatchObject({ remaining: 98 })
-  await node.checkRequest({ ...facts, descriptor: () => 2026 })
+  const at = new Date('1999-01-31T09:30Z')
+  expect(await node.checkRequest({ descriptors: { at } })).toMatchObject({ rule: 'any' })
+  expect(await node.check({ rule: 'any', key: at.toISOString() })).toMatchObject({ remaining: 98 })
+  await node.checkRequest({ descriptors: { at: 2026 } })
   expect(await node.check({ rule: 'year', key: '2026:year' })).toMatchObject({ remaining: 98 })
 })

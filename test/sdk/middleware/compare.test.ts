@@ -59,7 +59,7 @@ test.each([
   '%s: a %s is compared with the present limiter and blocks nobody: %#',
   async (...row) => {
     const [, by, start] = row
-    const { admin, node, url } = await startServers({ rules: RULES })
+    const { admin, library: node, url } = await startServers({ rules: RULES })
     const source = by === 'client' ? { client: openClient(url) } : { node }
     const app = await start({ ...source, rule: 'api', key: () => 'ann', compare: 429 })
     const statuses: number[] = []
@@ -86,7 +86,7 @@ test.each<[string, RequestInit, (request: express.Request) => string, string]>([
   ['the path of a request with a body', POST, ({ path }) => path, '/users/ann'],
   ['the body, which is parsed later', POST, ({ body }) => body.name, 'bob'],
 ])('Express: the key can be %s', async (_, request, key, expected) => {
-  const { admin, node } = buildServers({ rules: RULES })
+  const { admin, library: node } = buildServers({ rules: RULES })
   const app = express()
   app.use(compareExpress({ node, rule: 'api', key, compare: 429 }))
   const users = express.Router().use(express.json(), ({ body }, response) => {
@@ -118,7 +118,7 @@ test('a warning says that the node of a client does not compare', async () => {
 })
 
 test('another value than a status is refused', () => {
-  const { node } = buildServers({ rules: RULES })
+  const { library: node } = buildServers({ rules: RULES })
   const create = () => compareExpress({ node, rule: 'api', compare: 'denied' as unknown as number })
   expect(create).toThrow('rateLimit: the option "compare" must be the status')
 })

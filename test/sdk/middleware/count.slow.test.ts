@@ -54,13 +54,13 @@ async function handle(headers: IncomingHttpHeaders): Promise<void> {
 const SETTLE_MS = 20
 
 async function embedded(): Promise<Source> {
-  const { node } = buildServers({ rules: RULES })
+  const { library: node } = buildServers({ rules: RULES })
   const settle: typeof node.settle = async (...settlement) => {
     await delay(SETTLE_MS)
     return node.settle(...settlement)
   }
-  const { book, check, reserve, adjust } = node
-  const slowNode = { book, check, reserve, settle, adjust }
+  const { book } = node
+  const slowNode = { book, check: node.check.bind(node), reserve: node.reserve.bind(node), settle }
   return { node: slowNode }
 }
 
@@ -153,34 +153,16 @@ describe.each([
   })
 })
 
-const reservation = { type: 'reserved', id: 'a', expiresInMs: 1_000 }
 const failure = { code: 'unreachable', detail: 'broken', mayBeCounted: false }
 
-test.each([
-  [
-    'a sidecar',
-    (answer: object) => ({
-      client: {
-        check: () => undefined,
-        reserve: async () => ({ ...answer, headers: {}, reservation: 'a' }),
-        settle: async () => ({ failure }),
-      },
-    }),
-  ],
-  [
-    'a node in this process',
-    (answer: object) => ({
-      node: {
-        book: buildServers({ rules: RULES }).node.book,
-        check: () => undefined,
-        reserve: async () => ({ ...reservation, answer }),
-        settle: async () => ({ type: 'unsettled', code: 'overloaded', detail: 'broken' }),
-      },
-    }),
-  ],
-])('warns if %s cannot return tokens', async (_source, create) => {
-  const answer = await buildServers({ rules: RULES }).node.check({ rule: 'login', key: 'a' })
-  const url = await startExpress(create(answer) as never, { count: 'failed' })
+test('warns if the limiter cannot return tokens', async () => {
+  const answer = await buildServers({ rules: RULES }).library.check({ rule: 'login', key: 'a' })
+  const client = {
+    check: () => undefined,
+    reserve: async () => ({ ...answer, reservation: 'a' }),
+    settle: async () => ({ failure }),
+  }
+  const url = await startExpress({ client } as never, { count: 'failed' })
   expect(await statuses(url, 1, {})).toEqual([200])
   await expect.poll(warnings.read).toEqual(['A request keeps its tokens. Error: broken'])
 })

@@ -11,7 +11,7 @@ async function sidecar(options: Parameters<typeof buildServers>[0] = {}): Promis
   return { client: openClient((await startServers(options)).url) }
 }
 
-const embedded: typeof sidecar = async (options) => ({ node: buildServers(options).node })
+const embedded: typeof sidecar = async (options) => ({ node: buildServers(options).library })
 
 const TIERED = {
   tiers: { free: { limits: [{ rate: '5/m' }] }, paid: { limits: [{ rate: '50/m' }] } },

@@ -13,7 +13,7 @@ const echo: express.RequestHandler = (request, response) => {
 }
 
 test('an app can send the response to a denied request', async () => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const denials: Denial[] = []
   const app = express()
   app.use(
@@ -49,7 +49,7 @@ test.each([
     },
   ],
 ])('an error in onDenied, %s, goes to the error handler', async (_when, onDenied) => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const app = express()
   app.use(rateLimit({ node, rule: 'per-user', key: () => undefined, onDenied }))
   const handler: express.ErrorRequestHandler = (error: Error, _request, response, _next) => {
@@ -61,7 +61,7 @@ test.each([
 })
 
 test('a route can have its own limit', async () => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const app = express()
   const limit = rateLimit({ node, rule: 'per-user', key: () => 'a', cost: 3 })
   app.get('/limited', limit, hello)
@@ -75,7 +75,7 @@ test('a route can have its own limit', async () => {
 })
 
 test('knows the types of Express', async () => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const app = express()
   const key = (request: express.Request) => request.get('x-user')
   app.get('/a', rateLimit({ node, rule: 'login', key: (request) => request.get('x-user') }))
@@ -89,7 +89,7 @@ test('knows the types of Express', async () => {
 })
 
 test('fails if it reads the fields of a body before they are parsed', async () => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const key = (request: express.Request) => `user:${request.body?.user}`
   const app = express()
   app.post('/late', express.json(), rateLimit({ node, rule: 'per-user', key }), echo)
@@ -107,7 +107,7 @@ test('fails if it reads the fields of a body before they are parsed', async () =
 })
 
 test.each(['before', 'after'])('browsers can show the limit, with CORS %s it', async (when) => {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const app = express()
   const limit = rateLimit({ node, rule: 'per-user', key: () => 'a', cost: 3 })
   const cors: express.RequestHandler = (_request, response, next) => {

@@ -3,14 +3,15 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { answerOf, rateLimit } from '../../../src/sdk/middleware/fastify.ts'
 import { buildServers } from '../../support/http/http-servers.ts'
-import type { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { createFastify } from './apps.ts'
 
-let node: MemoryNode
+let servers: ReturnType<typeof buildServers>
+let node: typeof servers.library
 let app: FastifyInstance
 
 beforeEach(() => {
-  node = buildServers().node
+  servers = buildServers()
+  node = servers.library
   app = createFastify()
 })
 
@@ -159,12 +160,12 @@ test.each([
 })
 
 test('a request waits while another node decides', async () => {
-  node.remote.add('a')
+  servers.node.remote.add('a')
   await app.register(rateLimit, { node, rule: 'per-user', key })
   app.get('/', (request) => ({ answer: answerOf(request) }))
   const reply = app.inject('/')
-  await expect.poll(() => node.waiting).toBe(1)
-  node.deliver()
+  await expect.poll(() => servers.node.waiting).toBe(1)
+  servers.node.deliver()
   expect((await reply).json()).toMatchObject({ answer: { allowed: true, owner: 'n2' } })
 })
 

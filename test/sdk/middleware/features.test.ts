@@ -9,7 +9,7 @@ const warnings = collectWarnings()
 
 describe.each(apps)('%s', (_framework, start) => {
   function appWith(options: object): Promise<string> {
-    const { node } = buildServers()
+    const { library: node } = buildServers()
     return start({ node, rule: 'per-user', ...options } as AppOptions)
   }
 

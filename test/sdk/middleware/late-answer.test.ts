@@ -12,17 +12,14 @@ import { createFastify } from './apps.ts'
 
 /** A node that decides only when `answer` is called. */
 async function slowNode() {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   await node.check({ rule: 'per-user', key: 'at its limit', cost: 3 })
   const release = new EventEmitter()
   const check = async (request: Parameters<typeof node.check>[0]) => {
     await once(release, 'answer')
-    const answer = await node.check(request)
-    if (answer.type === 'rejected') throw new Error(answer.detail)
-    return answer
+    return node.check(request)
   }
-  const { book, reserve, settle, adjust } = node
-  return { node: { book, check, reserve, settle, adjust }, answer: () => release.emit('answer') }
+  return { node: { book: node.book, check }, answer: () => release.emit('answer') }
 }
 
 /** Waits until all pending promise callbacks have run. */

@@ -36,7 +36,7 @@ const frameworks = [
   ],
 ] as const
 
-const { node } = buildServers()
+const { library: node } = buildServers()
 const valid = { node, rule: 'per-user' }
 
 describe.each(frameworks)('%s', (_framework, register) => {

@@ -140,7 +140,7 @@ const HEADERS = { origin: PREFLIGHT.origin, 'access-control-request-method': 'PO
 test.for(['client', 'node'])(
   'with a %s, 5 of 200 guesses reach the handler as preflights',
   async (kind) => {
-    const { url, node } = await startServers({ rules: RULES })
+    const { url, library: node } = await startServers({ rules: RULES })
     const source = kind === 'node' ? { node } : { client: openClient(url) }
     const handler = vi.fn(hello)
     const app = await serveHttp(
@@ -190,7 +190,7 @@ test.for(['paid', 'renamed'])(
 test('in Fastify, a route that answers only preflights does not count them', async () => {
   const app = createFastify()
   await app.register(rateLimit, {
-    node: (await startServers({ rules: RULES })).node,
+    node: (await startServers({ rules: RULES })).library,
     rule: 'redeem',
   })
   app.options('/cors/*', () => 'fine')

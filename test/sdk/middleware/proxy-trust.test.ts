@@ -26,7 +26,7 @@ async function startNode() {
 
 describe.each(apps)('%s', (framework, start) => {
   function appWith(options: { readonly allowList?: readonly string[] }): Promise<string> {
-    return start({ node: buildServers().node, rule: 'per-user', ...options })
+    return start({ node: buildServers().library, rule: 'per-user', ...options })
   }
 
   test('does not limit addresses in the allow list', async () => {
@@ -68,7 +68,7 @@ describe.each(apps)('%s', (framework, start) => {
     const node = await nodes.create({
       rules: [{ name: 'api', limits: [{ rate: '5/h' }] }],
     })
-    await statuses(await start({ node, rule: 'api' }), 1, FORWARDED)
+    await statuses(await start({ node: node.client, rule: 'api' }), 1, FORWARDED)
     const metrics = await fetch(`${await node.listen('127.0.0.1:0')}/metrics`)
     expect(await metrics.text()).toMatch(/^rate_limiter_untrusted_proxy_requests_total 1$/m)
     expect(await warnings.read()).toHaveLength(1)

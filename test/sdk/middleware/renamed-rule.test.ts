@@ -22,7 +22,7 @@ describe.each(apps)('%s', (_framework, start) => {
     ['open', 200],
     ['closed', 503],
   ] as const)('a node in the process fails %s for an unknown rule', async (onFailure, status) => {
-    const url = await start({ node: (await startServers()).node, rule: 'old', onFailure })
+    const url = await start({ node: (await startServers()).library, rule: 'old', onFailure })
     expect(await statuses(url, 2)).toEqual([status, status])
     expect(await warnings.read()).toEqual([
       expect.stringContaining(`fails ${onFailure} for the rule "old"`),
@@ -32,7 +32,7 @@ describe.each(apps)('%s', (_framework, start) => {
   test.each(['client', 'node'])(
     'with a %s, a visitor who adds an unknown step or limits is still limited',
     async (kind) => {
-      const { url, node } = await startServers()
+      const { url, library: node } = await startServers()
       const app = await start({
         ...(kind === 'node' ? { node } : { client: openClient(url) }),
         onFailure: 'open',

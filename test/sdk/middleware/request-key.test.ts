@@ -9,7 +9,7 @@ import { startGuarded } from './every-guard.ts'
 
 /** The keys of requests with these addresses. */
 async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
-  const { node } = buildServers()
+  const { library: node } = buildServers()
   const check = vi.spyOn(node, 'check')
   const guard = new RateLimitGuard<object>({ node }, { rule: 'per-user', ...(key && { key }) })
   for (const request of requests) await guard.decide(request)
@@ -44,7 +44,7 @@ describe('without the option `key`', () => {
   })
 
   test.each(apps)('%s limits clients by address', async (_framework, start) => {
-    const url = await start({ node: buildServers().node, rule: 'per-user' })
+    const url = await start({ node: buildServers().library, rule: 'per-user' })
     expect(await statuses(url, 4)).toEqual([200, 200, 200, 429])
   })
 })
@@ -73,10 +73,13 @@ test('a long text that a proxy gives as the address is hashed', async () => {
 })
 
 test('a CORS preflight needs no key', async () => {
-  const guard = new RateLimitGuard<Partial<IncomingMessage>>(buildServers(), {
-    rule: 'per-user',
-    key: () => undefined,
-  })
+  const guard = new RateLimitGuard<Partial<IncomingMessage>>(
+    { node: buildServers().library },
+    {
+      rule: 'per-user',
+      key: () => undefined,
+    },
+  )
   const headers = { origin: 'https://shop.example', 'access-control-request-method': 'POST' }
   expect(await guard.decide({ method: 'OPTIONS', headers })).toMatchObject({ allowed: true })
   expect(guard.decide({ method: 'GET', headers })).toMatchObject({ status: 400 })

@@ -31,7 +31,9 @@ describe.for([
   ) {
     const node = await startNode()
     const limiter =
-      source === 'node' ? { node } : { client: openClient(await node.listen('127.0.0.1:0')) }
+      source === 'node'
+        ? { node: node.client }
+        : { client: openClient(await node.listen('127.0.0.1:0')) }
     const open = new Set<IncomingMessage>()
     const skip = (request: IncomingMessage & { raw?: IncomingMessage }) => {
       const raw = request.raw ?? request
@@ -107,7 +109,10 @@ describe.for([
 
 test('the rules of a route replace those of the plugin', async () => {
   const app = createFastify()
-  await app.register(plugin, { node: await startNode(), all: [{ rule: 'user' }, { rule: 'team' }] })
+  await app.register(plugin, {
+    node: (await startNode()).client,
+    all: [{ rule: 'user' }, { rule: 'team' }],
+  })
   app.get('/one', { config: { weir: { rule: 'team' } } }, () => '')
   app.get('/dear', { config: { weir: { cost: 3 } } }, () => '')
   expect((await app.inject('/one')).headers['ratelimit-policy']).toBe('"team";q=100;w=86400')

@@ -20,7 +20,9 @@ describe.for([
   async function usedAfterTwoRequests(options: object): Promise<string> {
     const node = await nodes.create({ rules: RULES })
     const limiter =
-      source === 'node' ? { node } : { client: openClient(await node.listen('127.0.0.1:0')) }
+      source === 'node'
+        ? { node: node.client }
+        : { client: openClient(await node.listen('127.0.0.1:0')) }
     const limit = { ...limiter, key: () => 'ann', ...options } as never
     const usedBy = (request: object) =>
       `${answerOf(request)?.usage?.map(({ rate, used }) => `${used} of ${rate}`)}`

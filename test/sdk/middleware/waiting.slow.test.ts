@@ -78,7 +78,12 @@ test('client.slot is denied at once if its turn is too late, and can be aborted'
 
 test.for(['fastify', 'express'])('%s delays requests, up to maxWaiting', async (framework) => {
   const node = await startNode()
-  const request = await serve(framework, { node, rule: 'bucket', maxWaitMs: 20_000, maxWaiting: 2 })
+  const request = await serve(framework, {
+    node: node.client,
+    rule: 'bucket',
+    maxWaitMs: 20_000,
+    maxWaiting: 2,
+  })
   const ahead = { rule: 'bucket', key: 'ann', maxWaitMs: 20_000 }
   const startMs = performance.now()
   for (let check = 0; check < 15; check++) await node.check(ahead)
@@ -91,7 +96,7 @@ test.for([
   ['express', 'node'],
 ] as const)('%s reports errors to a %s, without denied requests', async ([framework, source]) => {
   const node = await startNode()
-  const limiter = source === 'node' ? { node } : { client: await startClient(node) }
+  const limiter = source === 'node' ? { node: node.client } : { client: await startClient(node) }
   const request = await serve(framework, { ...limiter, rule: 'shop' }, 500)
   await times(60, request)
   const metrics = async () => (await node.admin.inject('/metrics')).body

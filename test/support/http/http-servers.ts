@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { pino } from 'pino'
+import { InProcessClient } from '../../../src/compose/in-process-client.ts'
 import { AdaptiveLimits } from '../../../src/control/adaptive/adaptive-limits.ts'
 import { Backups } from '../../../src/control/backups/backups.ts'
 import type { Rule } from '../../../src/core/limiter/policy.ts'
@@ -7,6 +8,7 @@ import { openInsight } from '../../../src/insight/open-insight.ts'
 import { buildAdminServer } from '../../../src/protocols/http/admin-server.ts'
 import { buildDataServer } from '../../../src/protocols/http/data-server.ts'
 import { Draining } from '../../../src/protocols/http/draining.ts'
+import { RateLimitHeaders } from '../../../src/protocols/http/rate-limit-headers.ts'
 import { Openings } from '../../../src/protocols/server/openings.ts'
 import type { HeaderFamily } from '../../../src/rules/definition.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
@@ -92,9 +94,16 @@ export function buildServers({
     clientAddressHeader,
   })
   const admin = buildAdminServer(dependencies)
+  const library = new InProcessClient({
+    ...dependencies,
+    headers: new RateLimitHeaders(status, headers),
+    isClosed: () => false,
+  })
   return {
     dependencies,
     node,
+    /** The checks of the same node, as `createNode` offers them. */
+    library,
     limits,
     rollouts,
     metrics,

@@ -11,14 +11,12 @@ import { readEnvoySettings } from '../../../src/protocols/envoy/settings.ts'
 import { Shedding } from '../../../src/protocols/server/overload/shedding.ts'
 import type { RuleBook } from '../../../src/rules/book/rule-book.ts'
 import type { CheckObserver } from '../../../src/rules/evaluation/check-observer.ts'
-import type { RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { RequestFacts } from '../../../src/rules/matching/request-facts.ts'
 import { Checks } from '../../../src/runtime/checks/checks.ts'
 import { ReservationIds } from '../../../src/runtime/checks/reservation-ids.ts'
 import type { ClusterAdmin } from '../../../src/runtime/cluster/cluster-admin.ts'
 import type { ClusterQueries } from '../../../src/runtime/cluster/cluster-queries.ts'
 import type { Driver } from '../../../src/runtime/driver.ts'
-import type { RunningNode } from '../../../src/runtime/node-api.ts'
 import { openRuntime } from '../../../src/runtime/open-runtime.ts'
 import type { Status } from '../../../src/runtime/status/status.ts'
 import { createMetrics, type Metrics } from '../../../src/telemetry/metrics/metrics.ts'
@@ -108,16 +106,12 @@ export class MemoryNode {
     return this.driver.book
   }
 
-  // The methods of the library.
-  readonly check = ((check: RuleCheck) => this.checks.check(check)) as RunningNode['check']
-  readonly checkRequest: RunningNode['checkRequest'] = (facts, cost) =>
-    this.checks.check({ facts: facts as RequestFacts, cost })
-  readonly adjust: RunningNode['adjust'] = (action, check) =>
-    this.checks.adjust(action, check as RuleCheck)
-  readonly reserve: RunningNode['reserve'] = (check, forMs) =>
-    this.checks.reserve(check as RuleCheck, forMs)
-  readonly settle: RunningNode['settle'] = (id, cost) => this.checks.settle(id, cost)
-  readonly inspect: RunningNode['inspect'] = (...key) => this.status.inspect(...key)
+  readonly check: Checks['check'] = (check) => this.checks.check(check)
+  readonly checkRequest = (facts: RequestFacts, cost?: number) => this.checks.check({ facts, cost })
+  readonly adjust: Checks['adjust'] = (action, check) => this.checks.adjust(action, check)
+  readonly reserve: Checks['reserve'] = (check, forMs) => this.checks.reserve(check, forMs)
+  readonly settle: Checks['settle'] = (id, cost) => this.checks.settle(id, cost)
+  readonly inspect: Status['inspect'] = (...key) => this.status.inspect(...key)
 
   /** What answers Envoy for this node. `variables`: the settings of envoyproxy/ratelimit. */
   envoyLimits(variables: Readonly<Record<string, string>> = {}): EnvoyLimits {

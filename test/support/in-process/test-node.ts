@@ -1,4 +1,3 @@
-import type { WithValues } from '../../../src/base/descriptor-values.ts'
 import type { NodeRuns } from '../../../src/compose/node-runs.ts'
 import type { NodeSettings } from '../../../src/compose/node-settings.ts'
 import { startNode } from '../../../src/compose/start-node.ts'
@@ -10,11 +9,8 @@ import type { Adjustment } from '../../../src/core/limiter/check.ts'
 import type { JointCheck, RuleCheck } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { UsageRequest } from '../../../src/rules/evaluation/usage.ts'
 import type { RequestFacts } from '../../../src/rules/matching/request-facts.ts'
-import {
-  OVERLOADED_REJECTION,
-  overloadedAnswer,
-} from '../../../src/runtime/checks/check-shedding.ts'
 import type { CheckInput } from '../../../src/runtime/checks/checks.ts'
+import { PATIENCE_MS } from '../patience.ts'
 
 export type TestNodeSettings = Omit<NodeSettings, 'beforeJoin'> & {
   readonly beforeJoin?: (node: TestNode) => void | Promise<void>
@@ -41,11 +37,9 @@ export async function startTestNode({
 
 function toTestNode(runs: NodeRuns) {
   const { checks, status } = runs.current.protocols
-  const client: WeirNode = toWeirNode(runs)
-  const refuse = (input: CheckInput) => overloadedAnswer(status.name, status.book, input)
+  const client: WeirNode = toWeirNode(runs, { deadlineMs: PATIENCE_MS })
   const check = (input: CheckInput) => {
     const result = checks.check(input)
-    if (result === OVERLOADED_REJECTION) return refuse(input)
     return result instanceof Promise ? result : yieldIfFallback(result)
   }
   const { name, app, admin, readiness, cluster, forget, join, renewCredentials, drain } = client
@@ -68,24 +62,19 @@ function toTestNode(runs: NodeRuns) {
     reload: (rules?: RulesSource) =>
       runs.afterRestart(({ control }) => control.reloader.reload(rules)),
     close: () => runs.close(),
-    check: (request: WithValues<RuleCheck | JointCheck>) => check(request as CheckInput),
-    checkRequest: (facts: WithValues<RequestFacts>, cost?: number) =>
-      check({ facts: facts as RequestFacts, cost }),
-    async reserve(request: WithValues<RuleCheck | JointCheck>, forMs?: number) {
-      const result = await checks.reserve(request as RuleCheck, forMs)
-      if (result !== OVERLOADED_REJECTION) return yieldIfFallback(result)
-      const refused = { type: 'reserved', answer: refuse(request as RuleCheck), expiresInMs: 0 }
-      return refused as Awaited<ReturnType<typeof checks.reserve>>
-    },
+    check: (request: RuleCheck | JointCheck) => check(request),
+    checkRequest: (facts: RequestFacts, cost?: number) => check({ facts, cost }),
+    reserve: (request: RuleCheck | JointCheck, forMs?: number) =>
+      checks.reserve(request, forMs).then(yieldIfFallback),
     settle: (id: string, cost: number | Readonly<Record<string, number>>) =>
       checks.settle(id, cost).then(yieldIfFallback),
-    adjust(action: Adjustment, request: WithValues<RuleCheck>) {
-      const result = checks.adjust(action, request as RuleCheck)
+    adjust(action: Adjustment, request: RuleCheck) {
+      const result = checks.adjust(action, request)
       return result instanceof Promise || result.type === 'rejected'
         ? result
         : yieldIfFallback(result)
     },
-    usage: (request: WithValues<UsageRequest>) => checks.usage(request as UsageRequest),
+    usage: (request: UsageRequest) => checks.usage(request),
     report: (report: LoadReport) => runs.current.control.adaptiveLimits.report(report),
     inspect: (rule: string, key: string, descriptor?: (name: string) => string | undefined) =>
       status.inspect(rule, key, descriptor),

@@ -33,7 +33,7 @@ export async function main(): Promise<void> {
   app.get('/', { config: { weir: { key: (${request}) => request.ip } } }, async () => 'ok')
   express().use(limitExpress({ client, rule: 'a', key: (request) => request.ip ?? '' }))
   const answer = await node.check({ rule: 'a', key: 'alice' })
-  if (answer.type === 'answer') console.log(answer.remaining)
+  if (answer.failure === undefined) console.log(answer.remaining)
   const { statusCode } = await node.app.inject('/livez')
   console.log(statusCode)
 }

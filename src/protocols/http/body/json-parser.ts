@@ -52,17 +52,18 @@ function parseBody(bytes: Buffer, headers: IncomingHttpHeaders): unknown {
         : `The body is not JSON: ${cause instanceof Error ? cause.message : cause}.`
     throw new ProblemError(problem('malformed_json', detail), { cause })
   }
-  const batchField = batchFieldOf(body)
-  if (batchField !== undefined) rejectLongBatch(body as Batch, batchField)
-  else if (bytes.length > BODY_BYTES_MAX) throw bodyTooLarge(BODY_BYTES_MAX)
+  rejectLongBatch(body)
+  if (bytes.length > BODY_BYTES_MAX && batchFieldOf(body) === undefined)
+    throw bodyTooLarge(BODY_BYTES_MAX)
   return body
 }
 
 type Batch = Readonly<Record<(typeof BATCH_FIELDS)[number], unknown>>
 
 /** Checked before the schema, which would validate every element to list all errors. */
-function rejectLongBatch(body: Batch, name: keyof Batch): void {
-  const list = body[name]
+export function rejectLongBatch(body: unknown): void {
+  const name = batchFieldOf(body)
+  const list = name && (body as Batch)[name]
   if (!Array.isArray(list) || list.length <= BATCH_CHECKS_MAX) return
   const detail = `has ${list.length} ${name}: send at most ${BATCH_CHECKS_MAX} in one batch`
   const error: FieldError = { in: 'body', pointer: `/${name}`, detail }

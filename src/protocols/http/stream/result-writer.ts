@@ -1,5 +1,6 @@
 import type { RuleAnswer } from '../../../rules/evaluation/rule-answer.ts'
 import type { Problem } from '../../server/problem.ts'
+import { toAnswerBody } from '../routes/answers/answer-body.ts'
 import { differOnlyInNumbers } from '../routes/answers/answers-json.ts'
 import { TEMPLATES_MAX } from './protocol.ts'
 
@@ -62,29 +63,6 @@ function hasSamePolicy(headers: HeaderFields, others: HeaderFields): boolean {
   return Object.keys(headers).length === 2
 }
 
-/** The fields of `JointAnswerBody`. */
-function bodyOf(answer: RuleAnswer & { steps?: RuleAnswer[] }, headers?: HeaderFields): object {
-  return {
-    allowed: answer.allowed,
-    rule: answer.rule,
-    limit: answer.limit,
-    remaining: answer.remaining,
-    retryAfterMs: answer.retryAfterMs,
-    resetMs: answer.resetMs,
-    reason: answer.reason,
-    decidedBy: answer.decidedBy,
-    consistency: answer.consistency,
-    overshootBound: answer.overshootBound,
-    weight: answer.weight,
-    owner: answer.owner,
-    node: answer.node,
-    delayMs: answer.delayMs,
-    adapt: answer.adapt,
-    permit: answer.permit,
-    blockedByPlan: answer.blockedByPlan,
-    used: answer.used,
-    usage: answer.usage,
-    steps: answer.steps?.map((step) => bodyOf(step)),
-    headers,
-  }
+function bodyOf(answer: RuleAnswer, headers: HeaderFields): object {
+  return Object.assign(toAnswerBody(answer, 'steps' in answer), { headers })
 }

@@ -54,7 +54,7 @@ async function serve(
 describe.for(['Express 4', 'Express 5', 'Fastify'])('%s', (server) => {
   describe.for(['synchronous', 'asynchronous'])('with a handler that is %s', (kind) => {
     test.for(Object.entries(ENDINGS))('a permit returns once after %s', async ([name, end]) => {
-      const { node } = buildServers({ rules: { rules: RULES } })
+      const { library: node } = buildServers({ rules: { rules: RULES } })
       const state = async () => node.check({ ...JOB, cost: 0 })
       // A second return would free this permit.
       await node.check(JOB)

@@ -26,7 +26,7 @@ async function pass(ms = 0): Promise<void> {
 
 /** One request without a connection. */
 function prepare() {
-  const { node } = buildServers({ rules: { rules: RULES } })
+  const { library: node } = buildServers({ rules: { rules: RULES } })
   const request = new IncomingMessage(new Socket())
   const response = new ServerResponse(request)
   const next = vi.fn()
@@ -35,7 +35,7 @@ function prepare() {
   const taken = async (rule: string) => {
     await pass()
     const answer = await node.check({ rule, key: 'ann', cost: 0 })
-    return answer.type === 'answer' && answer.limit - answer.remaining
+    return answer.failure === undefined && answer.limit - answer.remaining
   }
   return { node, request, response, next, limit, taken, leave: () => response.emit('close') }
 }
@@ -48,6 +48,7 @@ test.for([
 ] as const)('a silent handler that %s keeps its permit for a time', async ([, writes, run, ms]) => {
   const { response, limit, taken, leave } = prepare()
   limit({ rule: 'jobs' })
+  await pass()
   if (run) ResponseWatch.of(response)?.followHandler(run(), () => true)
   if (writes) response.write('text')
   await pass(2 * WORK_SILENCE_MS)
@@ -61,6 +62,7 @@ test.for([
 test('a handler that goes on writing keeps its permit', async () => {
   const { response, limit, taken, leave } = prepare()
   limit({ rule: 'jobs' })
+  await pass()
   leave()
   for (let writes = 0; writes < 3; writes++) {
     response.write('text')
@@ -112,8 +114,8 @@ test.for(['node', 'client'])(
   'with a %s, a request that outlasts its permit frees no other',
   async (kind) => {
     vi.useRealTimers()
-    const { node, url } = await startServers({ rules: { rules: RULES } })
-    const source = kind === 'node' ? { node } : { client: openClient(url) }
+    const { node, library, url } = await startServers({ rules: { rules: RULES } })
+    const source = kind === 'node' ? { node: library } : { client: openClient(url) }
     const response = new ServerResponse(new IncomingMessage(new Socket()))
     const job = { rule: 'jobs', key: 'ann' }
     await new Promise((next) =>
@@ -124,7 +126,7 @@ test.for(['node', 'client'])(
     onTestFinished(() => clock.mockRestore())
     node.nowMs += 700_000
     await node.check(job)
-    const refund = source.client ? vi.spyOn(source.client, 'refund') : vi.spyOn(node, 'adjust')
+    const refund = vi.spyOn(source.client ?? library, 'refund')
     response.end()
     await expect.poll(() => refund.mock.calls.length).toBe(1)
     await refund.mock.results[0]?.value

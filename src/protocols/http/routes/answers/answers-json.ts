@@ -87,22 +87,40 @@ export function differOnlyInNumbers(one: RuleAnswer, other: RuleAnswer): boolean
   )
 }
 
+export type Columns = {
+  readonly [Field in
+    | 'allowed'
+    | 'limit'
+    | 'remaining'
+    | 'retryAfterMs'
+    | 'resetMs'
+    | 'reason'
+    | 'decidedBy'
+    | 'consistency']: RuleAnswer[Field][]
+} & { delayMs?: number[]; permit?: boolean[] }
+
+/** `toColumns` as JSON. */
+export function columnsJson(results: readonly RuleCheckResult[]): string {
+  const columns = Object.entries(toColumns(results))
+  return `{${columns.map(([name, values]) => `"${name}":${columnJson(values)}`).join()}}`
+}
+
 /**
- * Returns the answers as JSON columns: one array for each field that a client may act on, with one
+ * Returns the answers as columns: one array for each field that a client may act on, with one
  * element for each answer. `delayMs` is included if any answer has one, because its rule shapes
  * traffic. Likewise `permit`.
  *
  * @throws Error for a rejected check, which has no place in the columns.
  */
-export function columnsJson(results: readonly RuleCheckResult[]): string {
+export function toColumns(results: readonly RuleCheckResult[]): Columns {
   const allowed: boolean[] = []
   const limit: number[] = []
   const remaining: number[] = []
   const retryAfterMs: number[] = []
   const resetMs: number[] = []
-  const reason: string[] = []
-  const decidedBy: string[] = []
-  const consistency: string[] = []
+  const reason: Columns['reason'] = []
+  const decidedBy: Columns['decidedBy'] = []
+  const consistency: Columns['consistency'] = []
   let isShaped = false
   let hasPermit = false
   // Arrays that grow by `push` are packed, and V8 serialises packed arrays faster.
@@ -120,7 +138,7 @@ export function columnsJson(results: readonly RuleCheckResult[]): string {
     isShaped ||= result.delayMs !== undefined
     hasPermit ||= result.permit === true
   }
-  const columns: Record<string, ColumnValues> = {
+  const columns: Columns = {
     allowed,
     limit,
     remaining,
@@ -132,8 +150,7 @@ export function columnsJson(results: readonly RuleCheckResult[]): string {
   }
   if (isShaped) columns.delayMs = results.map(delayOf)
   if (hasPermit) columns.permit = results.map((one) => 'permit' in one && one.permit === true)
-  const members = Object.entries(columns).map(([name, values]) => `"${name}":${columnJson(values)}`)
-  return `{${members.join()}}`
+  return columns
 }
 
 type ColumnValues = readonly (boolean | number | string)[]

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
-import { Type } from 'typebox'
+import { type Static, Type } from 'typebox'
 import { AGE_MS_MAX } from '../../../../core/limiter/check.ts'
+import type { RuleCheck } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks } from '../../../../runtime/checks/checks.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -9,7 +10,7 @@ import { strictObject } from '../shared-schemas.ts'
 import { toRuleCheck } from './check-input.ts'
 import { AnswerBody, CheckBody } from './check-schema.ts'
 
-const RefundBody = strictObject({
+export const RefundBody = strictObject({
   ...CheckBody.properties,
   ageMs: Type.Optional(
     Type.Integer({
@@ -19,6 +20,10 @@ const RefundBody = strictObject({
     }),
   ),
 })
+
+export function toAdjustment(body: Static<typeof RefundBody>): RuleCheck {
+  return { ...toRuleCheck(body), ageMs: body.ageMs }
+}
 
 /**
  * Changes to a key that are not checks: `/v1/refund` gives tokens back, `/v1/penalty` takes tokens
@@ -36,7 +41,7 @@ export function addAdjustmentRoutes(app: FastifyInstance, checks: Checks): void 
       body: schema as typeof RefundBody,
       response: { 200: AnswerBody },
       handler: async ({ body }, reply) => {
-        const result = await checks.adjust(action, { ...toRuleCheck(body), ageMs: body.ageMs })
+        const result = await checks.adjust(action, toAdjustment(body))
         return result.type === 'rejected' ? sendRejection(reply, result) : reply.send(result)
       },
     })

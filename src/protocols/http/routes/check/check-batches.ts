@@ -2,12 +2,13 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply } from 'fastify'
 import type { RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks, IndexedRejection, RejectedBatch } from '../../../../runtime/checks/checks.ts'
+import { type Problem, problem } from '../../../server/problem.ts'
 import { FIELD_ERRORS_MAX } from '../../../server/resource-limits.ts'
 import { atEndOfTurn } from '../../end-of-turn.ts'
 import { type FieldError, fieldErrorsProblem } from '../../errors/field-error.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
 import { answersJson, columnsJson, type Serialiser } from '../answers/answers-json.ts'
-import { sendRejection } from '../answers/send-result.ts'
+import { rejectionHeaders } from '../answers/send-result.ts'
 import { type ExplanationSources, withDetails } from './check-explanation.ts'
 import { type CheckContext, checkContext, toCheckInput, toRuleChecks } from './check-input.ts'
 import {
@@ -73,12 +74,17 @@ function sendBatch(reply: FastifyReply, results: readonly RuleCheckResult[]): vo
   reply.type(JSON_MEDIA_TYPE).send(`{"answers":${answers}}`)
 }
 
+function sendRejectedBatch(reply: FastifyReply, batch: RejectedBatch): void {
+  const headers = rejectionHeaders(batch.rejections[0].rejection)
+  sendProblem(reply.headers(headers), rejectedBatchProblem(batch))
+}
+
 /** Says why no key of the batch was counted. */
-function sendRejectedBatch(reply: FastifyReply, { rejections }: RejectedBatch): FastifyReply {
-  const { rejection } = rejections[0]
-  if (rejection.code === 'overloaded') return sendRejection(reply, rejection)
+export function rejectedBatchProblem({ rejections }: RejectedBatch): Problem {
+  const { code, detail } = rejections[0].rejection
+  if (code === 'overloaded') return problem(code, detail)
   const listed = rejections.slice(0, FIELD_ERRORS_MAX).map(toFieldError)
-  return sendProblem(reply, fieldErrorsProblem(rejection.code, listed, rejections.length))
+  return fieldErrorsProblem(code, listed, rejections.length)
 }
 
 function toFieldError({ index, rejection }: IndexedRejection): FieldError {

@@ -116,7 +116,7 @@ const ExplainableCheckBody = namedBody({
 type ExplainableCheckBody = Static<typeof ExplainableCheckBody>
 
 /** The facts of a request. The rules decide which of them apply to it. */
-const RequestBody = strictObject({
+export const RequestBody = strictObject({
   descriptors: Descriptors,
   method: optionalText('the method, in capitals'),
   path: optionalText('the path, optionally with a query'),

@@ -14,6 +14,16 @@ export function asksToWait(headers: IncomingHttpHeaders): boolean {
   return headers[WAIT_HEADER] === 'true'
 }
 
+export const SHUTDOWN_PROBLEM = problem(
+  'draining',
+  'This node is shutting down: let the check wait at another node.',
+)
+
+/** Whether a held check may have been refused only because its node shuts down. */
+export function isEndedByShutdown(result: HeldResult, status: Pick<Status, 'readiness'>): boolean {
+  return isRefusal(result) && status.readiness().state === 'leaving'
+}
+
 type HeldResult = RuleCheckResult | Reserved<{ readonly allowed: boolean }>
 
 /**
@@ -49,10 +59,9 @@ export class HeldRequests {
     this.#count += 1
     try {
       const result = await decide(closed.signal)
-      if (!isRefusal(result) || this.#status.readiness().state !== 'leaving') return result
+      if (!isEndedByShutdown(result, this.#status)) return result
       response.setHeader('retry-after', DRAINING_RETRY_AFTER_S)
-      const detail = 'This node is shutting down: let the check wait at another node.'
-      throw new ProblemError(problem('draining', detail))
+      throw new ProblemError(SHUTDOWN_PROBLEM)
     } finally {
       this.#count -= 1
       connection.off('close', onClose)

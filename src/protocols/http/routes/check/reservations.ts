@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { Type } from 'typebox'
 import { COST_MAX } from '../../../../../cluster/wire/resource-limits.ts'
 import { RESERVATION_MS_MAX } from '../../../../core/limiter/adjustments/settlement.ts'
+import type { UsedTokens } from '../../../../runtime/checks/reservations.ts'
 import { addRoute } from '../../add-route.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
 import { sendRejection } from '../answers/send-result.ts'
@@ -24,7 +25,7 @@ const Cost = Type.Integer({
   description: `tokens, a whole number from 0 to ${COST_MAX}`,
 })
 
-const ReserveBody = namedBody({
+export const ReserveBody = namedBody({
   forMs: Type.Optional(
     Type.Integer({
       minimum: 1,
@@ -41,7 +42,7 @@ type Settlement = { readonly reservation: string } & (
   | { readonly costs: Readonly<Record<string, number>> }
 )
 
-const SettleBody = Type.Unsafe<Settlement>({
+export const SettleBody = Type.Unsafe<Settlement>({
   ...strictObject({
     reservation: Type.String({ description: 'the reservation from the response of `/v1/reserve`' }),
     cost: Type.Optional(Cost),
@@ -58,6 +59,10 @@ const SettleBody = Type.Unsafe<Settlement>({
   then: { type: 'object', properties: { cost: excluded('cannot be beside "costs": remove one') } },
   else: { required: ['cost'] },
 })
+
+export function usedTokensOf(settlement: Settlement): UsedTokens {
+  return 'cost' in settlement ? settlement.cost : settlement.costs
+}
 
 const ReservedBody = Type.Object({
   ...JointAnswerBody.properties,
@@ -101,7 +106,7 @@ export function addReservationRoutes(
     body: SettleBody,
     response: { 200: SettledBody },
     handler: async ({ body }, reply) => {
-      const result = await checks.settle(body.reservation, 'cost' in body ? body.cost : body.costs)
+      const result = await checks.settle(body.reservation, usedTokensOf(body))
       if (result.type !== 'settled') return sendRejection(reply, result)
       return reply.send(Object.assign(withSteps(result.answer), { again: result.again }))
     },

@@ -20,7 +20,7 @@ const SUBJECT = { descriptors: Type.Optional(Descriptors), limits: Type.Optional
 const KeyBody = strictObject({ key: Type.String({ description: KEY_DESCRIPTION }), ...SUBJECT })
 type KeyBody = Static<typeof KeyBody>
 
-const RequestBody = strictObject({
+export const UsageRequestBody = strictObject({
   rule: Type.String({ description: RULE_DESCRIPTION }),
   // Each keyword of JSON Schema applies only to its own type.
   keys: Type.Array(Type.Unsafe<string | KeyBody>({ ...KeyBody, type: ['string', 'object'] }), {
@@ -54,26 +54,26 @@ export function addUsageRoute(app: FastifyInstance, checks: Pick<Checks, 'usage'
 
   addRoute(app, 'POST', '/v1/usage', {
     summary: 'Read what keys have used of each limit',
-    body: RequestBody,
+    body: UsageRequestBody,
     response: {
       200: Type.Object({ keys: Type.Array(Type.Unsafe<KeyUsage>(Type.Object(KEY_USAGE))) }),
     },
     handler: async ({ body, headers }, reply) => {
-      const keys = body.keys.map((one) => {
-        return typeof one === 'string' ? one : { key: one.key, ...subjectOf(one) }
-      })
-      const { rule, includeBlocked } = body
-      const timeoutMs = timeoutIn(headers)
-      const result = await checks.usage({
-        rule,
-        keys,
-        includeBlocked,
-        timeoutMs,
-        ...subjectOf(body),
-      })
+      const result = await checks.usage(toUsageRequest(body, timeoutIn(headers)))
       return 'code' in result ? sendRejection(reply, result) : reply.send({ keys: result })
     },
   })
+}
+
+export function toUsageRequest(
+  body: Static<typeof UsageRequestBody>,
+  timeoutMs: number | undefined,
+): Parameters<Checks['usage']>[0] {
+  const keys = body.keys.map((one) => {
+    return typeof one === 'string' ? one : { key: one.key, ...subjectOf(one) }
+  })
+  const { rule, includeBlocked } = body
+  return { rule, keys, includeBlocked, timeoutMs, ...subjectOf(body) }
 }
 
 function subjectOf({ descriptors, limits }: Omit<KeyBody, 'key'>) {

@@ -3,10 +3,11 @@ import { Type } from 'typebox'
 import type { AdaptiveLimits } from '../../../../control/adaptive/adaptive-limits.ts'
 import {
   GROUP_COUNT_MAX,
+  type LoadReport,
   REQUEST_GROUPS_MAX,
 } from '../../../../control/adaptive/controller/load-totals.ts'
 import { DURATION_PATTERN, parseDuration, UNIT_MS } from '../../../../rules/values/duration.ts'
-import { problem } from '../../../server/problem.ts'
+import { type Problem, problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { addJsonParser } from '../../body/json-parser.ts'
@@ -24,10 +25,24 @@ const RequestGroup = strictObject({
   count: count('the number of requests; default 1'),
   errors: count('how many of them failed; default 0'),
 })
-const ReportBody = strictObject({
+export const ReportBody = strictObject({
   rule: Rule,
   requests: Type.Array(RequestGroup, { maxItems: REQUEST_GROUPS_MAX }),
 })
+
+/** Passes on a report that fits `ReportBody`, or returns what is wrong with it. */
+export function acceptReport(
+  adaptiveLimits: Pick<AdaptiveLimits, 'report'>,
+  report: LoadReport,
+): Problem | undefined {
+  const wrong = report.requests.findIndex(({ count = 1, errors = 0 }) => errors > count)
+  if (wrong >= 0) {
+    const detail = `requests[${wrong}]: errors is above count: count includes the failed requests`
+    return problem('invalid_request', detail)
+  }
+  const rejection = adaptiveLimits.report(report)
+  return rejection && problem(rejection.code, rejection.detail)
+}
 
 /** `POST /v1/report`, for applications. */
 export function addReportRoute(
@@ -39,14 +54,9 @@ export function addReportRoute(
     summary: 'Report latency and errors for adaptive limits',
     body: ReportBody,
     handler: ({ body }, reply) => {
-      const wrong = body.requests.findIndex(({ count = 1, errors = 0 }) => errors > count)
-      if (wrong >= 0) {
-        const detail = `requests[${wrong}]: errors is above count: count includes the failed requests`
-        return void sendProblem(reply, problem('invalid_request', detail))
-      }
-      const rejection = adaptiveLimits.report(body)
-      if (rejection === undefined) reply.code(204).send()
-      else sendRejection(reply, rejection)
+      const mistake = acceptReport(adaptiveLimits, body)
+      if (mistake === undefined) reply.code(204).send()
+      else sendProblem(reply, mistake)
     },
   })
 }
