@@ -214,7 +214,7 @@ export class MessageHandler {
     const lateMs = clockOffsets.recordFrame(from, forward.sentMs, nowMs)
     if (lateMs > FORWARD_STALE_MS) {
       outbox.emit({ type: 'forward_stale', peer: from, checks: forward.checks.length })
-      requestRouter.onStaleForward(from, forward, nowMs)
+      requestRouter.onStaleForward(from, forward, lateMs, nowMs)
       return
     }
     if (forward.view !== this.#membership.placement.view) membershipSync.onViewMismatch(from, nowMs)

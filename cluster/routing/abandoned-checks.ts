@@ -7,8 +7,11 @@ interface AbandonedCheck {
   readonly sentMs: number
 }
 
-/** A peer does not decide a check that has been in flight for a second; see `FORWARD_STALE_MS`. */
-const KEPT_MS = 2_000
+/**
+ * A peer decides a check soon or never; see `FORWARD_STALE_MS`. But its reply can take seconds if the event loop
+ * of either node is blocked. Shorter: such checks count twice.
+ */
+const KEPT_MS = 10_000
 const CHECKS_MAX = 4_096
 
 /**

@@ -52,7 +52,7 @@ export function hasExpired({ expiresMs }: InFlightCheck, nowMs: number): boolean
 }
 
 /** The same check after a delay. An `undo` still names the time at which its tokens were taken. */
-export function delayedBy(check: InFlightCheck, delayMs: number): InFlightCheck {
+export function delayedBy<Check extends ForwardedCheck>(check: Check, delayMs: number): Check {
   const { ageMs, waitedMs } = check
   if (delayMs <= 0) return check
   if (waitedMs !== undefined) return { ...check, waitedMs: waitedMs + Math.floor(delayMs) }

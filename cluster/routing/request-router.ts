@@ -4,12 +4,14 @@ import type { FallbackReason } from '../event.ts'
 import { handsOverAll } from '../hand-over/peers-of-leaver.ts'
 import type { Membership } from '../membership/membership.ts'
 import {
+  type ForwardedCheck,
   type ForwardedDecision,
   type ForwardMessage,
   isUndecided,
   type ReplyMessage,
 } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
+import { RESYNC_AFTER_STALL_MS } from '../timing.ts'
 import { HOPS_MAX } from '../wire/resource-limits.ts'
 import type { AwaitedKeys } from './awaited-keys.ts'
 import type { Forwarder } from './forwarder.ts'
@@ -169,12 +171,18 @@ export class RequestRouter {
     }
   }
 
-  /** Nothing in a stale frame is executed. Its sender may still wait for the reply to an `undo`. */
-  onStaleForward(from: NodeId, { checks }: ForwardMessage, nowMs: number): void {
-    for (const check of checks) {
-      if (check.action === 'undo' && check.validForMs !== undefined)
-        this.#forwarder.reply(from, check, expiredDecision(check.id), nowMs)
+  /**
+   * Of a stale frame, only an `undo` without an expiry is executed. It gives back what this node has admitted
+   * too late, and no other node gets it. The sender may still wait for the reply to another `undo`.
+   */
+  onStaleForward(from: NodeId, forward: ForwardMessage, lateMs: number, nowMs: number): void {
+    const checks: ForwardedCheck[] = []
+    for (const check of forward.checks) {
+      if (check.action !== 'undo') continue
+      if (check.validForMs === undefined) checks.push(delayedBy(check, lateMs))
+      else this.#forwarder.reply(from, check, expiredDecision(check.id), nowMs)
     }
+    this.onForward(from, { ...forward, checks }, lateMs, nowMs)
   }
 
   /** Decisions of a peer about checks that this node has forwarded. */
@@ -297,7 +305,7 @@ export class RequestRouter {
     this.#ownershipTransfer.update(nowMs)
     if (this.#keyQueues.routedCount === 0 || !this.#ownershipTransfer.mayRelease) return
     for (const check of this.#keyQueues.takeAll('transfer')) {
-      if (!isAwaited(check)) continue
+      if (!isAwaited(check) || isStale(check, nowMs)) continue
       if (isOverdue) this.#decideUnforwarded(check, 'owner_unreachable', nowMs)
       else this.#resume(check, nowMs)
     }
@@ -389,6 +397,11 @@ export class RequestRouter {
 function mayRetry({ triedNodes, deadline }: InFlightCheck, nowMs: number): boolean {
   const isInTime = deadline === undefined || deadline.atMs - nowMs >= RETRY_MS_MIN
   return isInTime && triedNodes.length < FORWARD_ATTEMPTS_MAX
+}
+
+/** Whether the check of a peer was held through a stall of this node. Another node has decided it long ago. */
+function isStale({ action, lateAfterMs }: InFlightCheck, nowMs: number): boolean {
+  return action === 'check' && nowMs - (lateAfterMs ?? nowMs) > RESYNC_AFTER_STALL_MS
 }
 
 /** No copy if this node has made the decision: it has the right id already. */

@@ -69,7 +69,7 @@ export function recordClusterEvent(
       memberLog.record(event)
       break
     case 'rumour_refuted':
-      log.warn({ event: 'rumour_refuted', refutation: event.refutation })
+      log.info({ event: 'rumour_refuted', refutation: event.refutation })
       break
     case 'identity_conflict':
       log.error({ event: 'identity_conflict', incarnation: event.incarnation })
