@@ -79,6 +79,7 @@ export function createGossipsub(options: GossipOptions): Create {
     const pubsub = create(components)
     limitRequests(pubsub)
     spreadMessages(pubsub)
+    stopHeartbeatWith(pubsub)
     options.gossipOnLinks?.attach(pubsub)
     if (options.isSilent !== undefined) skipPeers(pubsub, options.isSilent)
     return pubsub
@@ -140,9 +141,12 @@ export function slowHeartbeatUnless(
 }
 
 /** Gossipsub does not clear its timer when it stops, which would keep a finished process alive. */
-export function stopHeartbeat(pubsub: unknown): void {
-  const { status } = pubsub as { readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout } }
-  clearTimeout(status?.heartbeatTimeout)
+function stopHeartbeatWith(pubsub: unknown): void {
+  const service = pubsub as {
+    readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout }
+    beforeStop?(): void
+  }
+  service.beforeStop = () => clearTimeout(service.status.heartbeatTimeout)
 }
 
 /** The members of gossipsub that keep its peers. */

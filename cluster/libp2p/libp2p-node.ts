@@ -9,6 +9,7 @@ import {
   type MultiaddrConnection,
   type PrivateKey,
   type PubSub,
+  type Startable,
 } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -118,6 +119,7 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
       // Gossipsub uses it to learn which peers support gossipsub.
       identify: identify(),
       pubsub: createGossipsub(options),
+      addressUpdates: endAddressUpdates,
       listening: (components: {
         transportManager: { getAddrs(): Multiaddr[] }
       }): ListenAddresses => ({
@@ -127,6 +129,22 @@ export async function createLibp2pNode(options: CreateLibp2pOptions): Promise<Li
   })
   forgetDepartedPeers(node)
   return node
+}
+
+/** The method by which libp2p stores its own addresses, a second after the last call. Its types hide it. */
+interface AddressUpdates {
+  _updatePeerStoreAddresses: (() => void) & { stop?(): void }
+}
+
+/** libp2p starts that timer again when it closes its port, which would keep a finished process alive. */
+function endAddressUpdates(components: { readonly addressManager: unknown }): Startable {
+  const ignore = () => undefined
+  const beforeStop = () => {
+    const addressManager = components.addressManager as AddressUpdates
+    addressManager._updatePeerStoreAddresses.stop?.()
+    addressManager._updatePeerStoreAddresses = ignore
+  }
+  return { start: ignore, stop: ignore, beforeStop }
 }
 
 function createConnectionGater(

@@ -24,7 +24,7 @@ import { RefusedLinks } from './discovery/refused-links.ts'
 import { parseSeedAddress, type SeedAddress } from './discovery/seed-address.ts'
 import { Seeds } from './discovery/seeds.ts'
 import { asError, errorCodeOf, type OnFault } from './fault.ts'
-import { slowHeartbeatUnless, stopHeartbeat } from './gossipsub.ts'
+import { slowHeartbeatUnless } from './gossipsub.ts'
 import { createLibp2pNode, type Libp2pNode } from './libp2p-node.ts'
 import { DirectLinks } from './link/direct-links.ts'
 import { GossipOnLinks } from './link/gossip-on-links.ts'
@@ -171,7 +171,8 @@ export async function createLibp2pTransport(
     { node, sharedPort, silentPeers, gossipOnLinks, self, keys, gater, duplicateIdentity, onFault },
     { ...options, privateKey, announce, seeds },
   )
-  await adapter.start().catch((thrown) => {
+  await adapter.start().catch(async (thrown) => {
+    await adapter.stop()
     throw listenError(thrown, listen)
   })
   return adapter
@@ -284,7 +285,7 @@ class Libp2pAdapter implements Libp2pTransport {
         return this.#dialler.dialPeer(peer, addresses, this.#stopped.signal, 'overlay')
       },
     })
-    const nameResolver = createNameResolver(options.nameServers)
+    const nameResolver = createNameResolver(options.nameServers, this.#stopped.signal)
     const ownAddresses = () => this.addresses
     const refusalCheck = new RefusalCheck({ ownAddresses, nameResolver, onFault })
     const refusedLinks = new RefusedLinks(this.#links)
@@ -494,10 +495,7 @@ class Libp2pAdapter implements Libp2pTransport {
     await waitAtMost(STOP_FLUSH_MS, Promise.all([this.#links.close(), ...this.#pendingBroadcasts]))
     this.#links.abort()
     this.#directLinks.abort()
-    stopHeartbeat(this.#node.services.pubsub)
-    // A timer of libp2p's address book may run for another second, which only keeps the process
-    // alive. Do not unsubscribe: peers would keep this node out of the mesh for a while after a
-    // restart.
+    // Do not unsubscribe: peers would keep this node out of the mesh for a while after a restart.
     await waitAtMost(STOP_CLOSE_MS, Promise.allSettled([this.#node.stop(), multicastStopped]))
   }
 
@@ -531,16 +529,7 @@ class Libp2pAdapter implements Libp2pTransport {
   }
 
   #notify(event: (listener: TransportListener) => void): void {
-    if (this.#listener === undefined || this.#stopping !== undefined) return
-    try {
-      event(this.#listener)
-    } catch (error) {
-      // An exception in a listener is a bug in Weir. It must become visible, not look like a broken
-      // link.
-      queueMicrotask(() => {
-        throw error
-      })
-    }
+    if (this.#listener !== undefined && this.#stopping === undefined) event(this.#listener)
   }
 }
 

@@ -47,21 +47,32 @@ const NO_RECORDS = ['ENODATA', 'ENOTFOUND']
  * Resolves hosts with the system's resolver, which uses `/etc/hosts` and search domains. The
  * system's resolver has no function for services, so these use the configured name servers. With
  * `servers`, given as `ip:port`, both use only these.
+ *
+ * `stopped` ends the queries to name servers, which would keep a finished process alive. Those of the system's
+ * resolver cannot be cancelled.
  */
-export function createNameResolver(servers: readonly string[] | undefined): NameResolver {
-  const resolver = () => {
-    const created = new Resolver()
-    if (servers !== undefined) created.setServers(servers)
-    return created
+export function createNameResolver(
+  servers: readonly string[] | undefined,
+  stopped?: AbortSignal,
+): NameResolver {
+  const running = new Set<Resolver>()
+  stopped?.addEventListener('abort', () => {
+    for (const resolver of running) resolver.cancel()
+  })
+  const ask = async <Result>(query: (resolver: Resolver) => Promise<Result>) => {
+    const resolver = new Resolver()
+    if (servers !== undefined) resolver.setServers(servers)
+    running.add(resolver)
+    return query(resolver).finally(() => running.delete(resolver))
   }
   return {
     resolveHost(host, family, expected) {
       if (servers === undefined) return askSystem(host, family, expected)
       const families = family === 0 ? FAMILIES : [family]
-      return combine(families.map((each) => askServers(resolver(), host, each)))
+      return combine(families.map((each) => ask((resolver) => askServers(resolver, host, each))))
     },
     async resolveService(name) {
-      const records = await resolver().resolveSrv(name)
+      const records = await ask((resolver) => resolver.resolveSrv(name))
       return capped(
         records.map((record) => ({ host: record.name, port: record.port })),
         true,
