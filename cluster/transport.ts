@@ -68,7 +68,7 @@ export interface Transport {
 
 /**
  * Events of a transport. It never calls the listener from within `send`, `broadcast`, `addPeer` or
- * `removePeer`.
+ * `removePeer`. The listener must not throw.
  */
 export interface TransportListener {
   onFrame(from: NodeId, frame: Uint8Array): void

@@ -147,6 +147,7 @@ async function composeRun(
     waitsForSeeds: cluster.waitForSeeds,
     lacksKey,
     isWaitOver,
+    survivesDefects: given.ownProcess === undefined,
   })
   const { driver, queries } = runtime
   if (former) runtime.status.setRulesError(former.protocols.status.rulesError)
@@ -267,6 +268,6 @@ class OpenComponents {
 
   /** Closes all at the same time, so that a slow disk does not keep the links to peers open. */
   async close(): Promise<void> {
-    await Promise.all(this.#components.toReversed().map((component) => component.close()))
+    await Promise.all(this.#components.toReversed().map(async (component) => component.close()))
   }
 }

@@ -86,6 +86,7 @@ export async function openControl(
     nowMs,
     book: () => limits.book,
     apply: (adaptations) => modifiers.adapt(adaptations),
+    onDefect: driver.onDefect,
   })
   limits.start((book) => {
     previousRelease.changeRules(book)
@@ -94,7 +95,7 @@ export async function openControl(
   await limits.load()
   store.subscribe((writes) => driver.changeKeys(changedKeysOfTiers(writes, limits, driver.book)))
 
-  const rollouts = new Rollouts({ limits, replica, log })
+  const rollouts = new Rollouts({ limits, replica, log, onDefect: driver.onDefect })
   await limits.useCanaries(rollouts)
   registerRolloutMetrics(metrics.registry, () => rollouts.figures)
 

@@ -2,6 +2,7 @@ import type { Membership } from '../../cluster/membership/membership.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../runtime/cluster/cluster-queries.ts'
 import { isText, isTimeMs, listOf, optional, withFields } from '../runtime/cluster/node-reports.ts'
+import type { OnDefect } from '../runtime/defects.ts'
 import {
   byTime,
   type CopiedEvent,
@@ -70,6 +71,8 @@ export interface ClusterTimelineDependencies {
   /** The changes of limits, which all nodes know. */
   readonly changes: (countMax: number) => readonly DescribedEvent[]
   readonly nowMs: () => number
+  /** Default: a defect ends the process. */
+  readonly onDefect?: OnDefect
 }
 
 /** Copies the events of all nodes to this one, so that they remain when a node is gone. */
@@ -107,7 +110,7 @@ export class ClusterTimeline {
 
   /** Call it at every tick. */
   tick(nowMs: number): void {
-    if (nowMs >= this.#dueMs) void this.#copy(this.#sources())
+    if (nowMs >= this.#dueMs) this.#copy(this.#sources()).catch(this.#dependencies.onDefect)
   }
 
   /** This node and those with the next ids, so that events go round. Undefined: all nodes. */

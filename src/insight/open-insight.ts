@@ -100,6 +100,7 @@ export function openInsight(
     queries,
     changes,
     nowMs,
+    onDefect: driver.onDefect,
   })
   driver.onTick((tickMs) => clusterTimeline.tick(tickMs))
   timeline.subscribe((type) => {

@@ -1,8 +1,9 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
 import type { Action, TraceContext } from '../../cluster/message.ts'
-import { InFlightTable } from '../../cluster/routing/in-flight-table.ts'
+import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { Load } from '../../cluster/scheduler/load.ts'
 import { Scheduler } from '../../cluster/scheduler/scheduler.ts'
 import { HAND_OVER_MS_MAX, TICK_MS } from '../../cluster/timing.ts'
@@ -26,7 +27,9 @@ import { recordClusterEvent } from './cluster/cluster-event-log.ts'
 import type { ClusterQueries } from './cluster/cluster-queries.ts'
 import { MemberLog } from './cluster/member-log.ts'
 import { PeerMessages } from './cluster/peer-messages.ts'
+import { type OnDefect, throwUncaught } from './defects.ts'
 import { OrderedRequests } from './ordering/ordered-requests.ts'
+import { PendingAnswers } from './pending-answers.ts'
 import { watchAccepts } from './timing/accepts.ts'
 import type { Clock } from './timing/clock.ts'
 import { ClockFollower } from './timing/clock-follower.ts'
@@ -46,6 +49,8 @@ export interface DriverDependencies {
   readonly queries?: ClusterQueries | undefined
   /** Default: nothing is traced. */
   readonly tracing?: Tracing | undefined
+  /** Default: a defect ends the process. */
+  readonly onDefect?: OnDefect
 }
 
 export type TickListener = (nowMs: number) => void
@@ -54,10 +59,15 @@ export type TickListener = (nowMs: number) => void
  * Gives the core time and sockets. It passes checks, frames and ticks to the state machine, and
  * carries out the effects that it returns. `Scheduler` says when frames and ticks have their turn.
  * `FlushScheduler` collects effects, so that all messages for one peer leave in one frame.
+ *
+ * What timers and sockets call here never throws: `onDefect` gets the exception, and the other work goes on.
+ * Ticks and flushes run in the asynchronous context of the start. A request of the application may have planned
+ * one, and each would pass that request's context on to the next.
  */
 export class Driver implements LimiterBackend {
   readonly core: Node
   readonly ordered: OrderedRequests
+  readonly onDefect: OnDefect
   #book: RuleBook
   readonly #carriedUse: CarriedUse
   readonly #clock: Clock
@@ -69,14 +79,15 @@ export class Driver implements LimiterBackend {
   readonly #memberLog: MemberLog
   readonly #transport: Transport | undefined
   readonly #tracing: Tracing | undefined
+  readonly #queries: ClusterQueries | undefined
   readonly #peerMessages: PeerMessages | undefined
   readonly #tickListeners: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
   readonly #descriptionListeners: ((peer: NodeId) => void)[] = []
   readonly #endListeners: (() => void)[] = []
-  readonly #pendingAnswers = new InFlightTable<(answer: Answer) => void>()
+  readonly #pendingAnswers: PendingAnswers
   readonly #flushScheduler = new FlushScheduler(
-    () => this.#flushEffects(),
+    AsyncLocalStorage.bind(this.#contain(() => this.#flushEffects())),
     () => this.#isCalm(),
   )
   readonly #scheduler: Scheduler
@@ -84,12 +95,19 @@ export class Driver implements LimiterBackend {
   #stopWatchingAccepts: (() => void) | undefined
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
+  #hasTurnFailed = false
 
   constructor(dependencies: DriverDependencies) {
     const { core, book, clock, metrics, log, transport, queries, tracing } = dependencies
     this.core = core
     this.#book = book
     this.#clock = clock
+    this.#pendingAnswers = new PendingAnswers(this.name)
+    const { onDefect = throwUncaught } = dependencies
+    this.onDefect = (error) => {
+      this.#pendingAnswers.onDefect()
+      onDefect(error)
+    }
     this.#carriedUse = new CarriedUse(this, queries)
     this.ordered = new OrderedRequests(this, this.#carriedUse)
     this.#clockFollower = new ClockFollower(clock, core, log)
@@ -97,13 +115,13 @@ export class Driver implements LimiterBackend {
     this.#log = log
     this.#transport = transport
     this.#tracing = tracing
+    this.#queries = queries
     const { membership, peerMetadata, load } = core.replica
-    const endTurn = () => this.#scheduler.endTurn()
     this.#scheduler = new Scheduler(core.replica, {
       nowMs: () => this.timeMs(),
-      deliver: (from, frame) => this.#deliver(from, frame),
+      deliver: this.#contain((from, frame) => this.#deliver(from, frame)),
       tick: () => this.#tickTimer.run((dueMs) => this.#tick(dueMs)),
-      awaitEndOfTurn: () => void setImmediate(endTurn),
+      awaitEndOfTurn: () => void setImmediate(this.#endTurn),
     })
     this.#tickTimer = new TickTimer(() => this.#scheduler.onTickDue(), load)
     this.#memberLog = new MemberLog(log, membership)
@@ -116,7 +134,7 @@ export class Driver implements LimiterBackend {
 
   /** Calls the listener at each tick, before the core gets it. */
   onTick(listener: TickListener): void {
-    this.#tickListeners.push(listener)
+    this.#tickListeners.push(this.#contain(listener))
   }
 
   get load(): Load {
@@ -129,7 +147,7 @@ export class Driver implements LimiterBackend {
   }
 
   onClusterEvent(listener: (event: ClusterEvent) => void): void {
-    this.#eventListeners.push(listener)
+    this.#eventListeners.push(this.#contain(listener))
   }
 
   /** Calls the listener when a peer has described itself, before its next message. */
@@ -140,25 +158,32 @@ export class Driver implements LimiterBackend {
   /** Starts the ticks, and lets the transport look for other nodes. */
   start(): void {
     this.#phase = 'started'
-    this.#stopWatchingAccepts = watchAccepts(() => this.#scheduler.onAccepted())
+    this.#stopWatchingAccepts = watchAccepts(this.#contain(() => this.#scheduler.onAccepted()))
+    const { replica } = this.core
+    const onLinkChange = this.#contain((peer: NodeId, change: LinkChange) => {
+      this.#scheduler.flush(peer)
+      this.core.receive(peer, change, this.timeMs())
+      this.flushSoon()
+    })
     this.#transport?.attach({
-      onFrame: (from, frame) => this.#scheduler.onFrame(from, frame),
-      onOversizedFrame: (from) => this.#peerMessages?.onMalformedFrame(from, 'oversize'),
-      onLinkUp: (peer, protocolVersion) =>
-        this.#onLinkChange(peer, { type: 'link-up', protocolVersion }),
+      onFrame: this.#contain((from, frame) => this.#scheduler.onFrame(from, frame)),
+      onOversizedFrame: this.#contain((from) =>
+        this.#peerMessages?.onMalformedFrame(from, 'oversize'),
+      ),
+      onLinkUp: (peer, protocolVersion) => onLinkChange(peer, { type: 'link-up', protocolVersion }),
       onLinkDown: (peer, isClosedByPeer) =>
-        this.#onLinkChange(peer, { type: 'link-down', isClosedByPeer }),
+        onLinkChange(peer, { type: 'link-down', isClosedByPeer }),
       onSeedListing: (listing) =>
-        this.core.replica.evidenceSources.onListing(listing, this.timeMs()),
-      onConnectionRefused: (peer) => this.#onLinkChange(peer, { type: 'connection-refused' }),
-      needsBroadcasts: () => this.core.replica.replicaSets.needsBroadcasts,
-      isLate: () => this.load.isLate(this.timeMs()),
-      isSilent: (peer) => {
-        const { membership } = this.core.replica
+        this.#attempt(() => replica.evidenceSources.onListing(listing, this.timeMs())) ?? false,
+      onConnectionRefused: (peer) => onLinkChange(peer, { type: 'connection-refused' }),
+      needsBroadcasts: () => this.#attempt(() => replica.replicaSets.needsBroadcasts) ?? true,
+      isLate: () => this.#attempt(() => this.load.isLate(this.timeMs())) ?? false,
+      isSilent: this.#contain((peer) => {
+        const { membership } = replica
         return membership.mode.isLarge
           ? membership.hasMissedHeartbeat(peer, this.timeMs())
           : undefined
-      },
+      }),
     })
     this.#tickTimer.start(this.timeMs())
   }
@@ -166,15 +191,18 @@ export class Driver implements LimiterBackend {
   /** Transfers all keys to other nodes. This node still answers checks, and forwards them. */
   leave(): void {
     this.#scheduler.flushAll()
-    this.core.leave(this.timeMs())
-    this.#flushEffects()
+    this.#attempt(() => {
+      this.core.leave(this.timeMs())
+      this.#flushEffects()
+    })
   }
 
   /** Call it after the last check. Resolves to whether the nodes that stay have the counts of this one. */
   async waitForHandOver(): Promise<boolean> {
     const { shutdown } = this.core
-    shutdown.begin(this.timeMs())
-    if (shutdown.stage !== 'ended' && this.#phase === 'started') {
+    this.#attempt(() => shutdown.begin(this.timeMs()))
+    // It is still `serving` after a defect.
+    if (shutdown.stage !== 'serving' && shutdown.stage !== 'ended' && this.#phase === 'started') {
       let timer: NodeJS.Timeout | undefined
       await new Promise<void>((resolve) => {
         this.#endListeners.push(resolve)
@@ -192,7 +220,8 @@ export class Driver implements LimiterBackend {
     this.#stopWatchingAccepts?.()
     this.#scheduler.flushAll()
     this.#phase = 'stopped'
-    this.#decidePending()
+    this.#attempt(() => this.#decidePending())
+    this.#queries?.endWaiting()
     this.#memberLog.flush()
   }
 
@@ -280,12 +309,12 @@ export class Driver implements LimiterBackend {
 
   /** For a check that has its turn. */
   checkNow(request: CheckRequest, span: TraceContext | undefined): BackendResult {
-    return this.#awaitAnswer(this.core.check(request, this.timeMs(), span))
+    return this.#awaitAnswer(this.core.check(request, this.timeMs(), span), request)
   }
 
   /** For an adjustment that has its turn. */
   adjustNow(action: CounterAdjustment, request: CheckRequest): BackendResult {
-    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()))
+    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()), request)
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
     return answer
@@ -303,7 +332,7 @@ export class Driver implements LimiterBackend {
 
   /** Checks or adjusts a key that is given by its hash. */
   execute(action: Action, request: HashedCheckRequest): Answer | Rejection | Promise<Answer> {
-    const answer = this.#awaitAnswer(this.core.execute(action, request, this.timeMs()))
+    const answer = this.#awaitAnswer(this.core.execute(action, request, this.timeMs()), request)
     this.flushSoon()
     return answer
   }
@@ -319,7 +348,10 @@ export class Driver implements LimiterBackend {
     return !this.core.replica.isBusy(nowMs) && nowMs < this.core.nextDeadlineMs
   }
 
-  #awaitAnswer(outcome: Answer | Rejection | PendingAnswer): Answer | Rejection | Promise<Answer> {
+  #awaitAnswer(
+    outcome: Answer | Rejection | PendingAnswer,
+    request: { readonly rule: string },
+  ): Answer | Rejection | Promise<Answer> {
     if (outcome.type !== 'pending') {
       const timer = this.#tickTimer
       const endsRest = timer.isResting && this.core.replica.isBusy(this.timeMs())
@@ -328,9 +360,7 @@ export class Driver implements LimiterBackend {
       return outcome
     }
     this.flushSoon()
-    const answer = new Promise<Answer>((resolve) => {
-      this.#pendingAnswers.add(outcome.id, resolve)
-    })
+    const answer = this.#pendingAnswers.add(outcome.id, request.rule)
     if (this.#phase === 'stopped') this.#decidePending()
     return answer
   }
@@ -353,11 +383,39 @@ export class Driver implements LimiterBackend {
     if (!this.core.replica.canWait(message)) this.flushSoon()
   }
 
-  #onLinkChange(peer: NodeId, change: LinkChange): void {
-    this.#scheduler.flush(peer)
-    this.core.receive(peer, change, this.timeMs())
-    this.flushSoon()
+  /** Returns undefined if `work` throws. */
+  #attempt<Result>(work: () => Result): Result | undefined {
+    return this.#contain(work)()
   }
+
+  /** The same function, but it returns undefined in place of an exception. */
+  #contain<Inputs extends unknown[], Result>(
+    work: (...inputs: Inputs) => Result,
+  ): (...inputs: Inputs) => Result | undefined {
+    return (...inputs) => {
+      try {
+        return work(...inputs)
+      } catch (error) {
+        this.onDefect(error)
+        return undefined
+      }
+    }
+  }
+
+  /** The work of a turn that fails stays due. Without a pause, it would take the whole processor. */
+  readonly #endTurn: () => void = AsyncLocalStorage.bind(() => {
+    if (this.#hasTurnFailed) {
+      this.#hasTurnFailed = false
+      if (!this.isStopped) setTimeout(this.#endTurn, TICK_MS).unref()
+      return
+    }
+    try {
+      this.#scheduler.endTurn()
+    } catch (error) {
+      this.#hasTurnFailed = true
+      this.onDefect(error)
+    }
+  })
 
   #tick(dueMs: number): void {
     const jumpMs = this.#clockFollower.tick()
@@ -366,9 +424,11 @@ export class Driver implements LimiterBackend {
     this.load.onTick(lagMs, nowMs)
     this.#metrics.observeTick(lagMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs)
-    this.#memberLog.tick(nowMs)
-    this.#carriedUse.tick(nowMs)
-    this.core.tick(nowMs)
+    this.#attempt(() => {
+      this.#memberLog.tick(nowMs)
+      this.#carriedUse.tick(nowMs)
+    })
+    this.#attempt(() => this.core.tick(nowMs))
     this.#flushEffects()
     this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
@@ -379,9 +439,9 @@ export class Driver implements LimiterBackend {
   #flushEffects(): void {
     const nowMs = this.timeMs()
     const effects = this.core.drain(nowMs)
-    for (const outbound of effects.messages) this.#peerMessages?.send(outbound)
+    for (const outbound of effects.messages) this.#send(outbound)
     for (const event of effects.events) this.#onClusterEvent(event)
-    for (const { id, answer } of effects.answers) this.#pendingAnswers.take(id)?.(answer)
+    for (const { id, answer } of effects.answers) this.#pendingAnswers.resolve(id, answer)
     if (effects.answers.length > 0 && this.#pendingAnswers.size === 0)
       this.#tickTimer.postpone(() => this.core.replica.nextTickMs(nowMs), nowMs)
     if (this.#tickTimer.isAsleep) this.#planTick()
@@ -397,14 +457,16 @@ export class Driver implements LimiterBackend {
     this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
   }
 
-  #onClusterEvent(event: ClusterEvent): void {
+  readonly #send = this.#contain((outbound: OutboundMessage) => this.#peerMessages?.send(outbound))
+
+  readonly #onClusterEvent = this.#contain((event: ClusterEvent) => {
     recordClusterEvent(event, this.#metrics, this.#log, this.#memberLog, this.#tracing)
     // There is one for each forwarded check, and it concerns only metrics and traces.
     if (event.type === 'forward_result') return
     for (const listener of this.#eventListeners) listener(event)
     if (this.#transport) maintainLinks(this.#transport, this.core.replica.membership, event)
     if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)
-  }
+  })
 
   #countEvictions(): void {
     let evicted = 0

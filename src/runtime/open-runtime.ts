@@ -8,6 +8,7 @@ import type { Recorders } from '../telemetry/open-recorders.ts'
 import { ClusterAdmin } from './cluster/cluster-admin.ts'
 import { ClusterQueries } from './cluster/cluster-queries.ts'
 import { JoinProblems } from './cluster/join-problems.ts'
+import { reportDefects, throwUncaught } from './defects.ts'
 import { Driver } from './driver.ts'
 import { createGaugeSource } from './status/gauge-source.ts'
 import { OvershootLog } from './status/noticeable-overshoots.ts'
@@ -28,6 +29,8 @@ export interface RuntimeDependencies
   readonly discovery?: Discovery | undefined
   /** Why the node has found no other member. Default: no reasons are recorded. */
   readonly joinProblems?: JoinProblems
+  /** Whether the node only reports its defects. Default: they end the process. */
+  readonly survivesDefects?: boolean | undefined
 }
 
 export interface Runtime {
@@ -42,8 +45,21 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
   const { core, book, clock, log, recorders, transport, discovery } = dependencies
   const { joinProblems = new JoinProblems(log) } = dependencies
   const { metrics, tracing, timeline } = recorders
-  const queries = new ClusterQueries(core.replica, transport)
-  const driver = new Driver({ core, book, clock, metrics, log, transport, queries, tracing })
+  const onDefect = dependencies.survivesDefects
+    ? reportDefects(log, metrics.internalErrors)
+    : throwUncaught
+  const queries = new ClusterQueries(core.replica, transport, onDefect)
+  const driver = new Driver({
+    core,
+    book,
+    clock,
+    metrics,
+    log,
+    transport,
+    queries,
+    tracing,
+    onDefect,
+  })
   const status = new Status({
     driver,
     metrics,

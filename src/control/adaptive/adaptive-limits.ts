@@ -19,6 +19,7 @@ import {
   optional,
   withFields,
 } from '../../runtime/cluster/node-reports.ts'
+import type { OnDefect } from '../../runtime/defects.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { adaptationOf, holdText, loweredText } from './adaptation-text.ts'
 import { type Factor, SILENCE_MS } from './controller/factor.ts'
@@ -75,6 +76,8 @@ export interface AdaptiveLimitsDependencies {
   readonly nowMs: () => number
   /** Gets the adaptation of each core rule. */
   readonly apply: (adaptations: ReadonlyMap<string, Adaptation>) => void
+  /** Default: a defect ends the process. */
+  readonly onDefect?: OnDefect
 }
 
 /** An adaptive rule, for operators. */
@@ -152,15 +155,16 @@ export class AdaptiveLimits {
   tick(nowMs: number): void {
     const rules = this.#presentRules()
     if (rules.size === 0) return
+    const { onDefect } = this.#dependencies
     for (const rule of rules.values()) {
       const question = rule.firstQuestion(this.#dependencies.membership)
-      if (question !== undefined) void this.#learn(rule, question)
+      if (question !== undefined) this.#learn(rule, question).catch(onDefect)
     }
     if (nowMs < this.#nextRoundMs) return
     this.#nextRoundMs = nowMs + ROUND_MS
     for (const rule of rules.values()) {
       const question = rule.startRound(this.#dependencies.membership, nowMs)
-      if (question !== undefined) void this.#lead(rule, question)
+      if (question !== undefined) this.#lead(rule, question).catch(onDefect)
     }
     // Applies the state even if it is unchanged, because factors and holds expire.
     this.#apply()
@@ -178,7 +182,7 @@ export class AdaptiveLimits {
     const values = reports.map(({ value }) => value)
     const news = rule.endRound(values, this.#dependencies.nowMs())
     this.#apply()
-    if (news !== undefined) void this.#ask(news)
+    if (news !== undefined) await this.#ask(news)
   }
 
   #ask(question: Question): Promise<Reports<Report>> {

@@ -2,6 +2,7 @@ import type { Logger } from 'pino'
 import type { Replica } from '../../../cluster/replica.ts'
 import type { CanaryLimits, KeyGroup } from '../../rules/book/run-time-limits.ts'
 import { renderDuration } from '../../rules/values/duration.ts'
+import { type OnDefect, throwUncaught } from '../../runtime/defects.ts'
 import type { RolloutFigures } from '../../telemetry/metrics/rollout-metrics.ts'
 import { describeTarget, type Target } from '../managed/limit-entry.ts'
 import type { CanarySource, ManagedLimits } from '../managed/managed-limits.ts'
@@ -26,6 +27,8 @@ export interface RolloutsDependencies {
   readonly limits: ManagedLimits
   readonly replica: Pick<Replica, 'membership' | 'reachability'>
   readonly log: Logger
+  /** Default: a defect ends the process. */
+  readonly onDefect?: OnDefect
 }
 
 /**
@@ -144,7 +147,7 @@ export class Rollouts implements CanarySource {
     })
     const canaries = new CanaryGroups(trial, compiled)
     this.#running.set(id, canaries)
-    if (!this.#isStopped) this.#timer ??= setInterval(() => this.#review(), REVIEW_MS).unref()
+    if (!this.#isStopped) this.#timer ??= setInterval(this.#onReviewDue, REVIEW_MS).unref()
     return canaries
   }
 
@@ -168,6 +171,15 @@ export class Rollouts implements CanarySource {
     else if (state === 'promoted') log.info({ event: 'rollout_promoted', of, why })
     else if (state === 'aborted') log.info({ event: 'rollout_aborted', of, why })
     else log.warn({ event: 'rollout_reverted', of, why }, 'the new limits were harmful')
+  }
+
+  readonly #onReviewDue = (): void => {
+    const { onDefect = throwUncaught } = this.#dependencies
+    try {
+      this.#review()
+    } catch (error) {
+      onDefect(error)
+    }
   }
 
   #review(): void {

@@ -8,6 +8,7 @@ import type { Transport } from '../../../cluster/transport.ts'
 import { encodeMessage } from '../../../cluster/wire/message-codec.ts'
 import { QUERY_BODY_BYTES_MAX } from '../../../cluster/wire/resource-limits.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
+import { type OnDefect, throwUncaught } from '../defects.ts'
 
 /** Questions that wait for reports. Further ones are answered by this node alone. */
 const WAITING_MAX = 256
@@ -72,12 +73,15 @@ export class ClusterQueries {
   readonly #waiting = new Map<number, Waiting>()
   readonly #replica: Pick<Replica, 'membership' | 'peerMetadata'>
   readonly #transport: Pick<Transport, 'send'> | undefined
+  readonly #onDefect: OnDefect
   #lastId = 0
 
   constructor(
     replica: Pick<Replica, 'membership' | 'peerMetadata'>,
     transport: Pick<Transport, 'send'> | undefined,
+    onDefect = throwUncaught,
   ) {
+    this.#onDefect = onDefect
     this.#replica = replica
     this.#transport = transport
   }
@@ -118,8 +122,13 @@ export class ClusterQueries {
     return { reports, missing: [...missing.values()] }
   }
 
+  /** Call it when the node stops. No question waits for further reports. */
+  endWaiting(): void {
+    for (const { finish } of this.#waiting.values()) finish()
+  }
+
   onMessage(from: NodeId, message: QueryMessage): void {
-    if (message.type === 'question') void this.#onQuestion(from, message)
+    if (message.type === 'question') this.#onQuestion(from, message).catch(this.#onDefect)
     else this.#onReport(from, message)
   }
 

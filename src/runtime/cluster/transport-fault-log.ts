@@ -14,6 +14,7 @@ export function createFaultLog(log: Logger): OnFault {
   const faults = new Map<string, number>()
   return (fault) => {
     log.debug({ event: 'transport_fault', fault })
+    if (fault.type === 'internal') log.error({ event: 'internal_error', err: fault.error })
     const { event, address, detail } = explainFault(fault) ?? {}
     if (event === undefined || address === undefined) return
     const count = (faults.get(address) ?? 0) + 1

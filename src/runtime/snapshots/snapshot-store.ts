@@ -104,24 +104,23 @@ export class SnapshotStore {
   /** Never rejects. */
   async #write(): Promise<void> {
     const { file, fingerprint } = this.#options
-    const buckets = selectPersistedRules(this.#limiter.tables)
-    if (buckets.length === 0) return
-    const content = { requestedBuckets: buckets, fingerprint, checksum: createHash('sha256') }
-    const writer = new SnapshotWriter(this.#limiter, content, this.#nowMs())
-    const body = this.#pacer.runBatches(this.#bodyChunks(writer), Buffer.concat)
     try {
+      const buckets = selectPersistedRules(this.#limiter.tables)
+      if (buckets.length === 0) return
+      const content = { requestedBuckets: buckets, fingerprint, checksum: createHash('sha256') }
+      const writer = new SnapshotWriter(this.#limiter, content, this.#nowMs())
+      const body = this.#pacer.runBatches(this.#bodyChunks(writer), Buffer.concat)
       await file.replace(
         body,
         () => writer.header(),
         () => this.#stored.keepIfNeeded(),
       )
       await this.#stored.removeMerged()
+      this.#metrics.snapshots.countResult('written')
+      this.#metrics.snapshots.setTimestamp(writer.asOfMs)
     } catch (error) {
       this.#reportWriteFailure(messageOf(error))
-      return
     }
-    this.#metrics.snapshots.countResult('written')
-    this.#metrics.snapshots.setTimestamp(writer.asOfMs)
   }
 
   *#bodyChunks(writer: SnapshotWriter): Generator<Uint8Array> {

@@ -88,6 +88,8 @@ export const METRIC_TEXTS = {
   rate_limiter_copies_lost: '1 if some keys may have lost all copies of their counts.',
   rate_limiter_refused: '1 if other nodes have refused this one for 5 s, so that it is not ready.',
   rate_limiter_log_lines_lost_total: 'Number of lines that could not be written to the log.',
+  rate_limiter_internal_errors_total:
+    'Number of defects that a node inside an application has survived.',
   rate_limiter_event_loop_lag_seconds: 'Lag of each tick of the node.',
   rate_limiter_events_total: 'Number of events in the cluster that this node has noticed.',
 

@@ -109,6 +109,8 @@ export class Metrics {
   readonly clientFailures: Counter
   /** The requests that applications have limited by the address of their proxy, by their reports. */
   readonly untrustedProxyRequests: Counter
+  /** The defects that a node inside an application has survived. */
+  readonly internalErrors: Counter
 
   readonly #forwardSeconds: Observations
   readonly #forwards: Record<ForwardResult, LabelCounter>
@@ -139,6 +141,7 @@ export class Metrics {
     registerCheckMetrics(this.checks, registry)
     this.clientFailures = registry.counter('rate_limiter_client_failures_total')
     this.untrustedProxyRequests = registry.counter('rate_limiter_untrusted_proxy_requests_total')
+    this.internalErrors = registry.counter('rate_limiter_internal_errors_total')
     this.#forwardSeconds = registry
       .histogram('rate_limiter_forward_seconds', LATENCY_BUCKETS)
       .series()

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../../crdt/node-id.ts'
 import { type ClusterQueries, defineQuery } from '../../cluster/cluster-queries.ts'
 import { isNumber, isText, listOf, orNull, withFields } from '../../cluster/node-reports.ts'
+import type { OnDefect } from '../../defects.ts'
 
 // Each node has its own queues. To keep an order between them, a node tells the owner of a key since
 // when its first check waits for that key, and learns the same about the other nodes. The owner keeps
@@ -38,6 +39,8 @@ export interface OldestWaitersDependencies {
   /** Since when the first check of this node waits for the key. Undefined if none does. */
   readonly ownSinceMs: (key: string) => number | undefined
   readonly nowMs: () => number
+  /** Default: a defect ends the process. */
+  readonly onDefect?: OnDefect
 }
 
 type Listener = (sinceMs: number | undefined) => void
@@ -64,14 +67,14 @@ export class OldestWaiters {
    * another node waits. Undefined if there is none, or the owner does not answer.
    */
   exchange(key: string, owner: NodeId): number | undefined | Promise<number | undefined> {
-    const { self, nowMs } = this.#dependencies
+    const { self, nowMs, onDefect } = this.#dependencies
     if (owner === self) return this.#exchange(self, this.#ownWaiter(key))
     if (nowMs() < (this.#silentUntilMs.get(owner) ?? 0)) return undefined
     this.#silentUntilMs.delete(owner)
     const unasked = this.#unasked.get(owner) ?? new Map<string, Listener[]>()
     if (!this.#unasked.has(owner)) {
       this.#unasked.set(owner, unasked)
-      queueMicrotask(() => void this.#askUntilDone(owner, unasked))
+      queueMicrotask(() => this.#askUntilDone(owner, unasked).catch(onDefect))
     }
     const listeners = unasked.get(key) ?? []
     unasked.set(key, listeners)

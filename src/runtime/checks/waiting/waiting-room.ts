@@ -101,6 +101,7 @@ export class WaitingRoom {
       queries,
       ownSinceMs: (id) => this.#queues.get(id)?.first?.sinceMs,
       nowMs: () => driver.timeMs(),
+      onDefect: driver.onDefect,
     })
   }
 
