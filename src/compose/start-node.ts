@@ -37,6 +37,8 @@ export interface Host {
   readonly mayLackKey?: boolean
   /** Whether the process runs nothing but this node. */
   readonly isOwnProcess?: boolean
+  /** Whether the node only reports its defects. Default: they end the process. */
+  readonly survivesDefects?: boolean
 }
 
 /** Puts a node together. It looks for other nodes only after `beforeJoin`, so they do not notice if that fails. */
@@ -147,7 +149,7 @@ async function composeRun(
     waitsForSeeds: cluster.waitForSeeds,
     lacksKey,
     isWaitOver,
-    survivesDefects: given.ownProcess === undefined,
+    survivesDefects: given.host.survivesDefects,
   })
   const { driver, queries } = runtime
   if (former) runtime.status.setRulesError(former.protocols.status.rulesError)

@@ -22,7 +22,10 @@ async function start(name: string, seeds: readonly string[] = []) {
   const log = pino({ level: 'error' }, { write: (line) => errors.push(JSON.parse(line)) })
   const clock = new PatientClock()
   const cluster = { listen: ['127.0.0.1:0'], seeds }
-  const node = await startTestNode({ name, rules: RULES, log, clock, cluster })
+  const node = await startTestNode(
+    { name, rules: RULES, log, clock, cluster },
+    { survivesDefects: true },
+  )
   onTestFinished(() => node.close())
   await expect.poll(() => node.readiness().ready, PATIENTLY).toBe(true)
   const { driver, queries } = node.runs.current.runtime

@@ -41,6 +41,7 @@ export async function embedNode(given: NodeOptions): Promise<WeirNode> {
       log,
       startWait,
       words: PROPERTY_WORDING,
+      survivesDefects: true,
       settings: { ...settingsOfProgram(given, options), isWorker: worker !== undefined },
       cluster: {
         hasSiblings: worker?.siblings.exist === true,

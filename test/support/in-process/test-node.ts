@@ -1,6 +1,6 @@
 import type { NodeRuns } from '../../../src/compose/node-runs.ts'
 import type { NodeSettings } from '../../../src/compose/node-settings.ts'
-import { startNode } from '../../../src/compose/start-node.ts'
+import { type Host, startNode } from '../../../src/compose/start-node.ts'
 import { toWeirNode } from '../../../src/compose/to-weir-node.ts'
 import type { WeirNode } from '../../../src/compose/weir-node.ts'
 import type { LoadReport } from '../../../src/control/adaptive/controller/load-totals.ts'
@@ -23,15 +23,19 @@ export type TestNodeSettings = Omit<NodeSettings, 'beforeJoin'> & {
 export type TestNode = ReturnType<typeof toTestNode>
 
 /** Validates no option, logs nothing without `log`, and does not wait for peers. */
-export async function startTestNode({
-  beforeJoin,
-  ...settings
-}: TestNodeSettings): Promise<TestNode> {
+export async function startTestNode(
+  { beforeJoin, ...settings }: TestNodeSettings,
+  host?: Host,
+): Promise<TestNode> {
   let node: TestNode | undefined
-  await startNode(settings, (runs) => {
-    node = toTestNode(runs)
-    return beforeJoin?.(node)
-  })
+  await startNode(
+    settings,
+    (runs) => {
+      node = toTestNode(runs)
+      return beforeJoin?.(node)
+    },
+    host,
+  )
   return node as TestNode
 }
 
