@@ -14,7 +14,9 @@ import type { WeirNode } from './weir-node.ts'
  * @throws RulesError if the rules are invalid. Error if an option is not valid, or if an address, the
  * cluster key or the data directory cannot be used. Nothing is left running then.
  */
-export async function createNode(options: NodeOptions): Promise<WeirNode> {
+export async function createNode<Name extends string = string, Text extends string = never>(
+  options: NodeOptions<Name, Text>,
+): Promise<WeirNode<Name>> {
   const unsupported = describeUnsupportedRuntime(process.versions)
   if (unsupported !== undefined) throw new Error(`createNode: ${unsupported}`)
   return inNext(options, embedNode) ?? embedNode(options)

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino'
 import type { ClusterSettings } from '../base/options/cluster-settings.ts'
-import type { RulesSource } from '../control/reload/rules-reloader.ts'
 import type { EnvoyOptions } from '../protocols/envoy/config-stream/config-server.ts'
 import type { CertificateFiles, TlsListener } from '../protocols/server/auth/certificate.ts'
 import type { WholeMode } from '../rules/book/rule-book.ts'
 import type { HeaderFamily } from '../rules/definition.ts'
+import type { RulesInput } from '../rules/rules-input.ts'
 import type { Clock } from '../runtime/timing/clock.ts'
 import type { ApplicationRegistry } from '../telemetry/metrics/application-registry.ts'
 import type { WeirNode } from './weir-node.ts'
@@ -40,11 +40,12 @@ export interface ClusterOptions
   readonly listen?: List
 }
 
-export interface NodeOptions extends EnvoyOptions {
+export interface NodeOptions<Name extends string = string, Text extends string = string>
+  extends EnvoyOptions {
   /** Shown in answers and logs. Default: the name of the host. */
   readonly name?: string
   /** With `rlsConfig`, the list may be empty. */
-  readonly rules: RulesSource
+  readonly rules: RulesInput<Name, Text>
   /** The time source. Default: the system's time, which never goes backwards here. */
   readonly clock?: Clock
   /** Table rows per rule. Default 1,000,000. Memory is used only as keys arrive. */

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { ClusterSettings } from '../base/options/cluster-settings.ts'
+import type { RulesSource } from '../control/reload/rules-reloader.ts'
 import type { DataListener } from '../protocols/server/auth/listener-access.ts'
 import { filesIn } from './life-cycle/data-dir.ts'
 import type { NodeOptions } from './node-options.ts'
@@ -11,7 +12,8 @@ type OfLibrary = 'onFailure' | 'deadlineMs' | 'logLevel' | 'registry' | 'beforeJ
 
 /** What a node is put together from. The values are valid. Without a file, its content is only in memory. */
 export interface NodeSettings
-  extends Omit<NodeOptions, OfLifeCycle | OfLibrary | 'log' | 'cluster'> {
+  extends Omit<NodeOptions, OfLifeCycle | OfLibrary | 'rules' | 'log' | 'cluster'> {
+  readonly rules: RulesSource
   /** Keeps the usage of slow limits. Its folder must exist, like those of the other files. */
   readonly snapshotFile?: string
   /** Keeps the limits that were set at run time. */

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { DescriptorValues, Id } from '../base/descriptor-values.ts'
-import type { Reloaded, RulesSource } from '../control/reload/rules-reloader.ts'
+import type { Reloaded } from '../control/reload/rules-reloader.ts'
+import type { RulesInput } from '../rules/rules-input.ts'
 import type { Forgotten, Joined, RefusedOrder } from '../runtime/cluster/cluster-admin.ts'
 import type { ClusterStatus, KeyInspection, NodeStatus, Readiness } from '../runtime/node-api.ts'
 import type { ClientAnswer, Decided, FailedAdjustment } from '../sdk/client/answer.ts'
@@ -74,7 +75,7 @@ export interface WeirNode<Rule extends string = string> extends Client<Rule>, Di
    *
    * @throws RulesError if the rules are invalid. The old rules then stay in force.
    */
-  reload(rules?: RulesSource): Promise<Reloaded>
+  reload<Text extends string = never>(rules?: RulesInput<string, Text>): Promise<Reloaded>
   /**
    * Reloads tokens, certificates and the secret file. This also happens when their files change. Logs
    * errors.

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { TYPED_RULES } from '../support/installation/typed-rules.ts'
 import { compile } from './surface/compiler.ts'
 
 const FILE = `${import.meta.dirname}/program.ts`
@@ -73,4 +74,14 @@ test('a program writes numbers and dates, and finds them again', () => {
 test('values of other types do not compile', () => {
   const program = ['true', 'null'].flatMap(writing)
   expect(errorsOf(program.join('\n'))).toHaveLength(program.length)
+})
+
+test('rules in a program are typed, and `await using` closes a node', () => {
+  const text = `${TYPED_RULES}\n{ await using node = await createNode({ rules: 'rules.yaml' }) }`
+  const errors = compile([FILE], { [FILE]: text }, ({ program }) =>
+    program.getSemanticDiagnostics(FILE),
+  )
+  expect(errors.map((error) => `${text.slice(error.pos, error.pos + 80)}: ${error.text}`)).toEqual(
+    [],
+  )
 })

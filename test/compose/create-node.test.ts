@@ -92,8 +92,10 @@ describe('createNode', () => {
   })
 
   test('throws a RulesError that explains what is wrong with the rules', async () => {
-    await expect(createNode({ rules: [{ name: 'demo', limit: [] }] })).rejects.toThrow(RulesError)
-    await expect(createNode({ rules: [{ name: 'demo', limit: [] }] })).rejects.toThrow(
+    await expect(createNode({ rules: [{ name: 'demo', limit: [] }] as never })).rejects.toThrow(
+      RulesError,
+    )
+    await expect(createNode({ rules: [{ name: 'demo', limit: [] }] as never })).rejects.toThrow(
       'did you mean "limits"?',
     )
   })

@@ -136,6 +136,7 @@ function hasLimitsForEnvoy(value: unknown): boolean {
 }
 
 function withVersion(value: unknown): unknown {
-  const lacksVersion = typeof value === 'object' && value !== null && !('version' in value)
-  return lacksVersion ? { version: 1, ...value } : value
+  if (typeof value !== 'object' || value === null) return value
+  const { version = 1, ...rest } = value as { readonly version?: unknown }
+  return { version, ...rest }
 }

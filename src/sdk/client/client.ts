@@ -110,9 +110,7 @@ export interface StepsSettlement<Rule extends string = string>
    * Tokens that were used, by the name of the rule. A step that is not named keeps its reserved
    * cost, but its permits return.
    */
-  readonly costs: string extends Rule
-    ? Readonly<Record<string, number>>
-    : { readonly [Name in Rule]?: number }
+  readonly costs: Readonly<Partial<Record<Rule, number>>>
 }
 
 export interface CallOptions {

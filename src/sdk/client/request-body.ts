@@ -1,5 +1,12 @@
 import type { Id } from '../../base/descriptor-values.ts'
-import type { Check, KeysCheck, Step, StepsCheck, UsageQuestion } from './client.ts'
+import type {
+  Check,
+  KeysCheck,
+  Step,
+  StepsCheck,
+  StepsSettlement,
+  UsageQuestion,
+} from './client.ts'
 import { descriptorTexts, fittingKey, keyText, type Sha256 } from './keys.ts'
 import { WeirRequestError } from './request-error.ts'
 
@@ -17,7 +24,7 @@ export interface UsageBody extends Omit<UsageQuestion, 'keys'> {
 export interface SettlementBody {
   readonly reservation: string
   readonly cost: number | undefined
-  readonly costs: Readonly<Record<string, number>> | undefined
+  readonly costs: StepsSettlement['costs'] | undefined
 }
 
 /**

@@ -12,7 +12,7 @@ test('a misspelt or misplaced field of a check causes one warning, and the check
     deadlineMs: PATIENCE_MS,
   })
   const check = {
-    rule: 'r',
+    rule: 'r' as const,
     key: 'a',
     limit: [{ rate: '9/h' }],
     tenant: 'x',

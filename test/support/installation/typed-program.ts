@@ -1,3 +1,5 @@
+import { TYPED_RULES } from './typed-rules.ts'
+
 /** Versions of TypeScript that compile programs with Weir, by their names in a project. */
 export const COMPILERS = { oldest: 'typescript@5.7', newest: 'typescript@latest' }
 
@@ -18,11 +20,10 @@ export function typedProgram(isLinked = false): string {
   return `
 import Fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import express from 'express'
-import { createNode, type WeirNode } from 'weir'
 import { createClient } from 'weir/client'
 import { rateLimit } from 'weir/fastify'
 import { rateLimit as limitExpress } from 'weir/express'
-
+${TYPED_RULES}
 export async function main(): Promise<void> {
   const node: WeirNode = await createNode({ rules: [{ name: 'a', limits: [{ rate: '5/m' }] }] })
   const client = createClient({ url: 'http://127.0.0.1:8080', onFailure: 'open' })
