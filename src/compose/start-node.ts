@@ -107,7 +107,7 @@ async function composeRun(
 ): Promise<Run> {
   const { name = 'weir', keysMax = KEYS_MAX, mode, isWorker, log, former } = given
   const { clock = createWallClock(former?.rightTimeMs) } = given
-  const { isWaitOver, mayLackKey } = given.host
+  const { isWaitOver, mayLackKey, survivesDefects } = given.host
   const cluster = given.cluster || {}
 
   // Files are read first, so that an error in them is found before a port is opened.
@@ -137,20 +137,9 @@ async function composeRun(
   const { replica } = core
   const recorders = opened.add(await openRecorders({ replica, book, log, nowMs }, options))
   const { metrics, tracing } = recorders
-  const runtime = openRuntime({
-    core,
-    book,
-    clock,
-    log,
-    recorders,
-    transport,
-    discovery: transport,
-    joinProblems,
-    waitsForSeeds: cluster.waitForSeeds,
-    lacksKey,
-    isWaitOver,
-    survivesDefects: given.host.survivesDefects,
-  })
+  const ofPeers = { transport, discovery: transport, joinProblems, lacksKey }
+  const ofHost = { waitsForSeeds: cluster.waitForSeeds, isWaitOver, survivesDefects }
+  const runtime = openRuntime({ core, book, clock, log, recorders, ...ofPeers, ...ofHost })
   const { driver, queries } = runtime
   if (former) runtime.status.setRulesError(former.protocols.status.rulesError)
   const mayChangeCluster = () => mayLackKey === true && unprovenKey?.isProven === false

@@ -26,8 +26,8 @@ function application(name: string, seeds: readonly string[], work: string) {
     say({ admitted: answers.length / 2, refused })
     while ((await hear()) === 'usage') {
       const keys = Array.from({ length: ${KEYS} }, (_, number) => 'k' + number)
-      const all = await node.usage({ rule: 'quota', keys })
-      say(all.reduce((sum, { usage }) => sum + usage?.[0].used, 0))
+      const { keys: all } = await node.usage({ rule: 'quota', keys })
+      say(all?.reduce((sum, { usage }) => sum + usage?.[0].used, 0) ?? null)
     }
     await node.close()
     say('closed')`)
