@@ -1,0 +1,98 @@
+import cluster, { type Worker } from 'node:cluster'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { expect, onTestFinished, test } from 'vitest'
+import { type ClusterStatus, createNode, type NodeOptions } from '../../../src/index.ts'
+import { freePorts } from '../../chaos/free-ports.ts'
+import { stopProcess } from '../../support/processes/real-node.ts'
+import { folderOfTest } from '../../support/temporary-folder.ts'
+
+// This process is the primary of node:cluster. All workers of a test have the same options.
+
+const rules = [{ name: 'api', limits: [{ rate: '100/month' }] }]
+const PATIENT = { deadlineMs: 60_000, logLevel: 'silent' } as const
+
+cluster.setupPrimary({ exec: fileURLToPath(new URL('worker.mjs', import.meta.url)), execArgv: [] })
+
+async function fork(options: Partial<NodeOptions> = {}, variables = {}) {
+  const worker = cluster.fork({
+    OPTIONS: JSON.stringify({ rules, ...PATIENT, ...options }),
+    ...variables,
+  })
+  onTestFinished(() => stopProcess(worker.process, 'SIGKILL'))
+  const [name] = await once(worker, 'message')
+  return Object.assign(worker, { name: name as string })
+}
+
+async function call<Result>(worker: Worker, method: string, argument?: object): Promise<Result> {
+  worker.send([method, argument])
+  return (await once(worker, 'message'))[0]
+}
+
+async function take(worker: Worker, cost: number): Promise<number> {
+  const check = { rule: 'api', key: 'alice', cost }
+  return (await call<{ remaining: number }>(worker, 'check', check)).remaining
+}
+
+async function end(worker: Worker): Promise<void> {
+  await call(worker, 'close')
+  await stopProcess(worker.process, 'SIGKILL')
+}
+
+async function membersAt(worker: Worker): Promise<string[]> {
+  const { members } = await call<ClusterStatus>(worker, 'cluster')
+  return members.flatMap(({ name, state }) => (state === 'active' ? name : [])).sort()
+}
+
+test('workers without options form one cluster, but not with those of another application', async () => {
+  const [shop, blog] = ['shop', 'blog'].map((name) => ({ pm_id: '0', name }))
+  const named = { name: 'host' }
+  const [first, second, other] = await Promise.all([
+    fork(named, shop),
+    fork(named, shop),
+    fork(named, blog),
+  ])
+  await expect.poll(() => membersAt(first)).toEqual(['host-1', 'host-2'])
+  await take(first, 7)
+  await end(first)
+  expect([await take(second, 0), await take(other, 0)]).toEqual([93, 100])
+})
+
+test('after a reload and a stop, a worker continues with the most recent folder', async () => {
+  const options = { name: 'host', dataDir: folderOfTest().folder }
+  const first = await fork(options)
+  await take(first, 1)
+  const second = await fork(options)
+  await end(first)
+  await take(second, 6)
+  await end(second)
+  const third = await fork(options)
+  expect([first.name, second.name, third.name]).toEqual(['host-1', 'host-2', 'host-2'])
+  expect(await take(third, 0)).toBe(93)
+})
+
+test('after a reload, other machines and operators still reach a worker at the first addresses', async () => {
+  const [listen, admin] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
+  const options = { admin, cluster: { listen } }
+  const first = await fork(options)
+  const second = await fork(options)
+  await take(first, 7)
+  await end(first)
+  const remote = await createNode({ rules, ...PATIENT, name: 'remote', cluster: { seeds: listen } })
+  onTestFinished(() => remote.close())
+  expect(await remote.check({ rule: 'api', key: 'alice', cost: 0 })).toMatchObject({
+    remaining: 93,
+  })
+  await expect.poll(() => membersAt(second)).toEqual(['remote', second.name].sort())
+  await expect.poll(async () => (await fetch(`http://${admin}/readyz`)).ok).toBe(true)
+})
+
+test('a dead seed delays only the first start of an application', async () => {
+  const [port] = await freePorts(1)
+  const seeds = `127.0.0.1:${port}`
+  const first = await fork({ cluster: { seeds }, startWaitMs: 100 })
+  await take(first, 7)
+  const second = await fork({ cluster: { seeds }, startWaitMs: 'none' })
+  await end(first)
+  expect(await take(second, 0)).toBe(93)
+})
