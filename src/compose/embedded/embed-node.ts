@@ -50,7 +50,7 @@ export async function embedNode(given: NodeOptions): Promise<WeirNode> {
       async prepare(runs) {
         assertDataDirChosen(configuration, runs.current.runtime.status.book)
         registration = given.registry && addToRegistry(given.registry, () => runs.current.metrics)
-        node = Object.assign(toWeirNode(runs), { close })
+        node = Object.assign(toWeirNode(runs, given), { close })
         await given.beforeJoin?.(node)
       },
       onSearch: (runs) => worker?.connect(runs, log),

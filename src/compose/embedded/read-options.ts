@@ -2,6 +2,7 @@ import { isRemoteSeed, parseSeedAddress } from '../../../cluster/libp2p/discover
 import { type PrintableError, renderErrors } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { formatOption, NONE, plainValue } from '../../base/options/option-text.ts'
+import { assertDeadline, assertOnFailure } from '../../sdk/client/client-options.ts'
 import type { NodeOptions } from '../node-options.ts'
 import {
   type NodeConfiguration,
@@ -89,6 +90,8 @@ export function readOptions(given: NodeOptions, isWorker: boolean): EmbeddedConf
     }
   })
   assertNone(problems)
+  assertOnFailure(given.onFailure ?? 'closed')
+  assertDeadline(given.deadlineMs)
   // Without problems, every option has the type that its parser returns.
   const parsed = { ...Object.fromEntries(entries), rules: given.rules } as NodeConfiguration
   const isAlone = given.cluster === false || (!given.cluster && !isWorker)

@@ -37,9 +37,7 @@ const DEADLINE_MS_MAX = 60_000
  */
 export function readCommonOptions(options: CommonClientOptions) {
   const { onFailure, deadlineMs = DEADLINE_MS_DEFAULT } = options
-  if (!Number.isInteger(deadlineMs) || deadlineMs < 1 || deadlineMs > DEADLINE_MS_MAX) {
-    throw new Error(`deadlineMs ${deadlineMs}: must be a whole number from 1 to ${DEADLINE_MS_MAX}`)
-  }
+  assertDeadline(deadlineMs)
   assertOnFailure(onFailure)
   const given = options.token ?? (readVariable(TOKEN_VARIABLE)?.trim() || undefined)
   // A token from a file ends with a line break.
@@ -49,6 +47,13 @@ export function readCommonOptions(options: CommonClientOptions) {
     throw new Error(`${source} is not valid: pass one token of the dataTokenFile, without its name`)
   }
   return { onFailure, deadlineMs, token }
+}
+
+/** @throws Error if it is out of range. */
+export function assertDeadline(deadlineMs = DEADLINE_MS_DEFAULT): void {
+  if (!Number.isInteger(deadlineMs) || deadlineMs < 1 || deadlineMs > DEADLINE_MS_MAX) {
+    throw new Error(`deadlineMs ${deadlineMs}: must be a whole number from 1 to ${DEADLINE_MS_MAX}`)
+  }
 }
 
 /** @throws Error for a misspelt value, which would silently act as one of the two. */

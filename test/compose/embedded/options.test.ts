@@ -37,9 +37,21 @@ test.each<[object, string]>([
   [{ cluster: { secret, secretFile: 'a.key' } }, 'remove one of the two options'],
   [{ cluster: { secret: 'change-me' } }, 'has fewer than 32 characters'],
   [{ cluster: { secret: import.meta.filename } }, 'is a path: give it as secretFile'],
+  [{ onFailure: 'close' }, 'must be "open" or "closed"'],
+  [{ deadlineMs: 0 }, 'must be a whole number from 1 to 60000'],
   [{ log: {} }, 'log must be a logger with the methods'],
 ])('createNode explains the mistake in %j', async (options, message) => {
   await expect(createNode({ rules, ...options } as NodeOptions)).rejects.toThrow(message)
+})
+
+test.each([
+  [undefined, false],
+  ['open', true],
+] as const)('with onFailure %s, a check of an unknown rule is allowed: %s', async (onFailure, allowed) => {
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  await using node = await createNode({ rules, logLevel: 'silent', ...(onFailure && { onFailure }) })
+  const answer = await node.check({ rule: 'other', key: 'alice' })
+  expect(answer).toMatchObject({ allowed, failure: { code: 'unknown_rule' } })
 })
 
 describe('the address for peers', () => {
