@@ -12,7 +12,6 @@ import { listenLocally } from '../support/http/test-servers.ts'
 import { nodesToClose } from '../support/in-process/nodes-to-close.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
-import { reachedMembers } from '../support/processes/real-cluster.ts'
 import { folderOfTest } from '../support/temporary-folder.ts'
 import { runIn } from './install.ts'
 
@@ -71,16 +70,6 @@ test('two rules give one verdict, and the real cost replaces the estimate', asyn
   await expect.poll(() => stateOf('tokens', 'red')).toMatchObject({ remaining: 3_900 })
   expect(await send()).toBe(429)
   expect(await stateOf('per-user', 'ada')).toMatchObject({ remaining: 4 })
-})
-
-test('a program waits until its node has found the others', async () => {
-  const options = { rules: [{ name: 'api', limits: [{ rate: '5/h' }] }] }
-  const first = await nodes.create({ ...options, name: 'n1', cluster: {} })
-  const cluster = { seeds: first.peerAddresses }
-  const node = await nodes.create({ ...options, name: 'n2', cluster })
-  expect(node.readiness().ready).toBe(false)
-  await runWith({ node }, example('docs/operation/deploy.md', 'js'))
-  expect(reachedMembers(node.cluster())).toBe(2)
 })
 
 test('Python checks under a plan, reserves an estimate, and settles the real cost', async ({

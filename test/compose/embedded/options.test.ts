@@ -47,12 +47,19 @@ test.each<[object, string]>([
 test.each([
   [undefined, false],
   ['open', true],
-] as const)('with onFailure %s, a check of an unknown rule is allowed: %s', async (onFailure, allowed) => {
-  vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  await using node = await createNode({ rules, logLevel: 'silent', ...(onFailure && { onFailure }) })
-  const answer = await node.check({ rule: 'other', key: 'alice' })
-  expect(answer).toMatchObject({ allowed, failure: { code: 'unknown_rule' } })
-})
+] as const)(
+  'with onFailure %s, a check of an unknown rule is allowed: %s',
+  async (onFailure, allowed) => {
+    vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+    await using node = await createNode({
+      rules,
+      logLevel: 'silent',
+      ...(onFailure && { onFailure }),
+    })
+    const answer = await node.check({ rule: 'other', key: 'alice' })
+    expect(answer).toMatchObject({ allowed, failure: { code: 'unknown_rule' } })
+  },
+)
 
 describe('the address for peers', () => {
   test.each([

@@ -3,10 +3,12 @@ import { randomBytes } from 'node:crypto'
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, onTestFinished, type TestContext, test } from 'vitest'
+import { findRedis } from '../../../bench/harness/redis-server.ts'
 import { currentRelease } from '../../../src/base/release.ts'
 import type { ClusterStatus } from '../../../src/index.ts'
 import { packedWeir, runIn } from '../../applications/install.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
+import { readRepositoryFile } from '../../deploy/read-file.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { example, lineOf } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
@@ -32,6 +34,7 @@ beforeAll(async () => {
   copyFileSync(await packedWeir(), join(project.folder, `weir-${currentRelease()}.tgz`))
   await shell(example(PAGE, 'sh', 'npm install'))
   await shell('npm install --no-audit --no-fund pm2 esbuild')
+  await shell('npm install express-rate-limit rate-limit-redis rate-limiter-flexible ioredis')
 }, 600_000)
 
 function isListening(port: number): Promise<boolean> {
@@ -148,5 +151,41 @@ test(
       await stopProcess(second.process, 'SIGTERM')
     })
     await expectExact(customers, context)
+  },
+)
+
+test(
+  'the table beside the libraries for Redis counts applications that work',
+  LONG,
+  async ({ skip }) => {
+    const found = findRedis()
+    if (found !== true) return skip(found)
+    const [port] = await freePorts(1)
+    const redis = spawn(
+      'redis-server',
+      ['--port', `${port}`, '--bind', '127.0.0.1', '--save', ''],
+      { stdio: 'ignore' },
+    )
+    onTestFinished(() => stopProcess(redis, 'SIGKILL'))
+    const others = ['express-rate-limit', 'rate-limiter-flexible'].map((name) =>
+      readRepositoryFile(`test/e2e/embedded/alternatives/${name}.mjs`),
+    )
+    for (const [index, code] of others.entries()) {
+      const start = () =>
+        startApplication(project.write('other.mjs', code), {
+          REDIS_URL: `redis://127.0.0.1:${port}/${index}`,
+        })
+      const customers = new Customers((await start()).port, (await start()).port)
+      while ((await customers.send('alice')) === 200);
+      expect([customers.admitted.get('alice'), customers.failures]).toEqual([100, []])
+    }
+    const row = (title: string, pattern: RegExp) =>
+      `| ${title} | ${[APPLICATION, ...others].map((code) => new Set(code.matchAll(pattern).map((it) => it[1] ?? it.index)).size).join(' | ')} |`
+    const rows = [
+      row('lines of code', /^ *(?!\/\/)\S/gm),
+      row('packages besides Express', /from '(?!express')([^/']+)/g),
+      row('variables', /process\.env\.(?!PORT)(\w+)/g),
+    ]
+    expect(readRepositoryFile('docs/start/is-weir-for-me.md')).toContain(rows.join('\n'))
   },
 )

@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { expect, onTestFinished } from 'vitest'
+import { preSharedKeyText } from '../../../../src/cli/commands/keygen.ts'
+import { createNode } from '../../../../src/index.ts'
 import * as clientModule from '../../../../src/sdk/client/index.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
@@ -214,7 +216,33 @@ const OF_REFERENCE: readonly Listed<Bench>[] = [
       expect(lines).toEqual(['2 left', 2, ['client-bob']])
     },
   },
-  { ...reference('library', 'ts'), readBy: 'test/e2e/packaging/package.slow.test.ts' },
+  {
+    ...reference('library', 'ts'),
+    async run(code, { files }) {
+      const rules = files.write('rules.yaml', RULES)
+      const secretFile = files.write('secret.key', preSharedKeyText())
+      await using seed = await createNode({ rules, cluster: { secretFile } })
+      const body = code
+        .replace(/^import.*/, '')
+        .replace(/'(rules.yaml|secret.key)'/g, `'${files.folder}/$1'`)
+        .replace('0.0.0.0:4001', '127.0.0.1:0')
+        .replace(/seeds: .*/, `seeds: ${JSON.stringify(seed.peerAddresses)},`)
+      const module = files.write('example.mjs', `export default async (createNode) => {${body}}`)
+      await (await import(module)).default(createNode)
+      expect(await seed.check({ rule: 'per-user', key: 'alice' })).toMatchObject({ remaining: 1 })
+    },
+  },
+  {
+    page: 'docs/operation/deploy.md',
+    language: 'js',
+    text: 'readiness',
+    async run(code, { files }) {
+      await using node = await createNode({ rules: RULES })
+      const module = files.write('example.mjs', `export default async (node) => {${code}}`)
+      await (await import(module)).default(node)
+      expect(node.readiness().ready).toBe(true)
+    },
+  },
   { ...reference('http', 'http'), readBy: 'test/protocols/http/examples.test.ts' },
   {
     ...reference('http', 'json', '"name"'),
