@@ -143,7 +143,10 @@ test(
     expect(members.map(({ state, release }) => [state, release])).toEqual(
       Array(4).fill(['active', currentRelease()]),
     )
-    expect(await shell(`weir doctor --admin ${second.admin}`)).toContain('4')
+    // A busy machine gets warnings.
+    const doctor = await shell(`weir doctor --admin ${second.admin} || true`)
+    expect(doctor).toContain('all 3 other members are linked')
+    expect(doctor).not.toContain('FAIL')
     await customers.sendDuring(async () => {
       await expect.poll(() => customers.requests).toBeGreaterThan(200)
       await stopProcess(first.process, 'SIGTERM')
