@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { build } from 'rolldown'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../chaos/free-ports.ts'
+import { RecordingProxy } from '../clients/recording-proxy.ts'
 import { example } from '../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../support/patience.ts'
 import { clusterOfTest } from '../support/processes/test-clusters.ts'
@@ -35,7 +36,8 @@ const config :Workerd.Config = (
 /** Before 2024-11-11, `fetch` throws on the field `cache`. */
 const DATES = ['2023-01-01', '2025-06-01']
 
-test.each(DATES)('a worker of %s limits each address, while a node is stopped', async (date) => {
+/** Returns a function that sends a request from an address. */
+async function startWorker(urls: string, token: string, date: string) {
   const { folder, write } = folderOfTest()
   write('package.json', '{}')
   await runIn(folder, [
@@ -53,18 +55,24 @@ test.each(DATES)('a worker of %s limits each address, while a node is stopped', 
   const output = { file: join(folder, 'bundle.js') }
   await build({ input, output, platform: 'browser', external: ['cloudflare:workers'] })
 
-  const token = randomUUID()
-  const cluster = await clusterOfTest(1, RULES, ['--data-token-file', write('token', token)])
-  const [port = 0, stopped] = await freePorts(2)
-  const urls = `http://127.0.0.1:${stopped},${cluster.named('n1').url}`
+  const [port = 0] = await freePorts(1)
   const workerd: string = createRequire(input)('workerd').default
   const config = write('config.capnp', configOf(port, urls, token, date))
   const worker = new Program(workerd, ['serve', config], folder)
   onTestFinished(() => worker.stop('SIGKILL'))
   await worker.listening(port)
 
-  const from = (address: string) =>
+  return (address: string) =>
     fetch(`http://127.0.0.1:${port}/`, { headers: { 'cf-connecting-ip': address } })
+}
+
+test.each(DATES)('a worker of %s limits each address, while a node is stopped', async (date) => {
+  const token = randomUUID()
+  const tokenFile = folderOfTest().write('token', token)
+  const cluster = await clusterOfTest(1, RULES, ['--data-token-file', tokenFile])
+  const [stopped] = await freePorts(1)
+  const urls = `http://127.0.0.1:${stopped},${cluster.named('n1').url}`
+  const from = await startWorker(urls, token, date)
   for (let request = 1; request <= 5; request += 1) {
     const response = await from('192.0.2.1')
     expect([await response.text(), response.headers.has('ratelimit')]).toEqual(['hello', true])
@@ -72,4 +80,16 @@ test.each(DATES)('a worker of %s limits each address, while a node is stopped', 
   const refused = await from('192.0.2.1')
   expect([refused.status, refused.headers.has('retry-after')]).toEqual([429, true])
   expect((await from('192.0.2.2')).status).toBe(200)
+})
+
+test('the failures of a worker reach the node, although it ends with each response', async () => {
+  const { url } = (await clusterOfTest(1, RULES)).named('n1')
+  const proxy = await RecordingProxy.start(url)
+  const from = await startWorker(proxy.url, randomUUID(), '2025-06-01')
+  proxy.behaviour = { status: 502, body: 'Bad Gateway' }
+  for (let request = 1; request <= 4; request += 1) await from('192.0.2.1')
+  proxy.behaviour = 'forward'
+  expect((await from('192.0.2.1')).headers.has('ratelimit')).toBe(true)
+  const metrics = await (await fetch(`${url}/metrics`)).text()
+  expect(/^rate_limiter_client_failures_total (.*)$/m.exec(metrics)?.[1]).toBe('4')
 })

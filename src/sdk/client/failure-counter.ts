@@ -24,20 +24,25 @@ export class FailureCounter {
     this.#unreported.untrustedProxy += 1
   }
 
-  /** A number that the node does not confirm stays for the next report, so it may arrive twice. */
-  reportTo(upstream: Upstream): void {
+  /**
+   * A number that the node does not confirm stays for the next report, so it may arrive twice. With
+   * `waitMs`, the report ends within that time, and its promise is returned.
+   */
+  reportTo(upstream: Upstream, waitMs?: number): Promise<void> | undefined {
     const unreported = this.#unreported
-    if (unreported.count + unreported.untrustedProxy === 0 || upstream.refusesReports) return
+    if (unreported.count + unreported.untrustedProxy === 0) return undefined
     const nowMs = performance.now()
-    if (nowMs < this.#pausedUntilMs) return
+    if (upstream.refusesReports || nowMs < this.#pausedUntilMs) return undefined
     this.#pausedUntilMs = nowMs + REPORT_PAUSE_MS
     const field = unreported.count > 0 ? 'count' : 'untrustedProxy'
     const number = Math.min(unreported[field], REPORTED_FAILURES_MAX)
     unreported[field] -= number
-    void upstream.sendReport(JSON.stringify({ count: 0, [field]: number })).then((status) => {
+    const body = JSON.stringify({ count: 0, [field]: number })
+    const report = upstream.sendReport(body, waitMs).then((status) => {
       if (status === COUNTED) return
       unreported[field] += number
       upstream.refusesReports = status !== undefined && !isTransient(status)
     })
+    return waitMs === undefined ? undefined : report
   }
 }

@@ -84,8 +84,9 @@ export class LimiterFailure extends Error {
 /** The response is not that of a node. Usually the address is wrong, or a proxy has failed. */
 export class ForeignResponse extends LimiterFailure {
   /** Only the sender of the request knows the address. */
-  from(address: string): this {
-    this.message = `The response of ${address} is not from a Weir node (${this.message}): check which server uses this address.`
+  from(address: string, advice?: string): this {
+    const remedy = advice === undefined ? ': check which server uses this address.' : `. ${advice}`
+    this.message = `The response of ${address} is not from a Weir node (${this.message})${remedy}`
     return this
   }
 }

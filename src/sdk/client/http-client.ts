@@ -103,7 +103,9 @@ export class HttpClient extends BaseClient implements Client {
     this.#options = options
     // While another node answers the call, a probe has time even if the host freezes the program afterwards.
     this.#probesInBackground = options.isLongLived || (isLikeNode && upstreams.length > 1)
-    for (const upstream of upstreams) upstream.onResponse = () => this.#failures.reportTo(upstream)
+    for (const upstream of upstreams) {
+      upstream.onResponse = (waitMs) => this.#failures.reportTo(upstream, waitMs)
+    }
     noteEndpoints(upstreams.map(({ endpoint }) => endpoint))
   }
 

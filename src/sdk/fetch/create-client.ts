@@ -10,6 +10,7 @@ import {
 import { HttpClient } from '../client/http-client.ts'
 import { Upstream } from '../client/routing/upstream.ts'
 import { FetchPool } from './fetch-pool.ts'
+import { directFetch, proxyAdvice } from './http-proxy.ts'
 import { sha256 } from './sha256.ts'
 import { uncachedFetch } from './uncached-fetch.ts'
 
@@ -43,9 +44,15 @@ export function createClient(options: WithDefaultUrl<ClientOptions>): Client {
   const endpoints = readEndpoints(options?.url, { format: URL_FORMAT, hasUnixSockets: false })
   const { onFailure, deadlineMs, token } = readCommonOptions(options)
   const upstreams = endpoints.map((endpoint) => {
-    const pool = new FetchPool(endpoint.origin, token, uncachedFetch(options.fetch))
+    const { origin } = endpoint
+    const pool = new FetchPool(origin, token, uncachedFetch(options.fetch ?? directFetch(origin)))
     const pools = { httpPool: pool, heldPool: pool, checkPool: pool }
-    return new Upstream(endpoint, pools, (body) => pool.sendReport(body, deadlineMs))
+    return new Upstream(
+      endpoint,
+      pools,
+      (body, timeoutMs = deadlineMs) => pool.sendReport(body, timeoutMs),
+      () => proxyAdvice(origin, options.fetch !== undefined),
+    )
   })
   return new HttpClient(upstreams, { onFailure, deadlineMs, sha256, isLongLived: false })
 }

@@ -13,8 +13,7 @@ import {
 } from '../client/http/request-pool.ts'
 import { isLikeNode } from '../client/platform.ts'
 import { PRIORITY_HEADER } from '../client/priority.ts'
-
-type Fetch = (url: string, init: RequestInit) => Promise<Response>
+import type { Fetch } from './uncached-fetch.ts'
 
 /** Further requests wait, unless the node holds them. Each needs a connection, and so a file. */
 const RUNNING_MAX = 192
@@ -32,7 +31,7 @@ interface Running {
 export class FetchPool implements RequestPool {
   readonly #origin: string
   readonly #token: string | undefined
-  readonly #fetch: Fetch | undefined
+  readonly #fetch: Fetch
   readonly #running = new Map<PendingRequest, Running>()
   readonly #waiting = new Set<PendingRequest>()
   #unheld = 0
@@ -42,10 +41,10 @@ export class FetchPool implements RequestPool {
   #generation = 0
   #heardMs = Number.NEGATIVE_INFINITY
 
-  constructor(origin: string, token: string | undefined, ownFetch: Fetch | undefined) {
+  constructor(origin: string, token: string | undefined, send: Fetch) {
     this.#origin = origin
     this.#token = token
-    this.#fetch = ownFetch
+    this.#fetch = send
   }
 
   post(request: PendingRequest): void {
@@ -74,12 +73,11 @@ export class FetchPool implements RequestPool {
 
   /** See `SendReport`. It takes no place of a call. */
   async sendReport(body: string, timeoutMs: number): Promise<number | undefined> {
-    const send = this.#fetch ?? fetch
     const headers = this.#headersOf({ path: FAILURES_PATH, body, timeoutMs, priority: undefined })
     try {
       const signal = AbortSignal.timeout(timeoutMs)
       const init = { method: 'POST', headers, body, redirect: 'manual', signal } as const
-      const response = await send(this.#origin + FAILURES_PATH, init)
+      const response = await this.#fetch(this.#origin + FAILURES_PATH, init)
       await textOf(response)
       return response.status
     } catch {
@@ -138,19 +136,17 @@ export class FetchPool implements RequestPool {
   }
 
   async #occupyConnection(timeoutMs: number): Promise<void> {
-    const send = this.#fetch ?? fetch
     const init = { redirect: 'manual', signal: AbortSignal.timeout(timeoutMs) } as const
     try {
-      await textOf(await send(`${this.#origin}/livez`, init))
+      await textOf(await this.#fetch(`${this.#origin}/livez`, init))
     } catch {
       // The connection is closed, which is the purpose.
     }
   }
 
   async #send(request: PendingRequest, signal: AbortSignal): Promise<Outcome> {
-    const send = this.#fetch ?? fetch
     try {
-      const response = await send(this.#origin + request.path, {
+      const response = await this.#fetch(this.#origin + request.path, {
         method: 'POST',
         headers: this.#headersOf(request),
         body: needsBlob(request) ? new Blob([request.body]) : request.body,

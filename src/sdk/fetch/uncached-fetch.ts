@@ -1,4 +1,4 @@
-type Fetch = (url: string, init: RequestInit) => Promise<Response>
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>
 
 /**
  * Returns a `fetch` whose requests reach the node each time. Next.js replaces the global `fetch` with
@@ -8,12 +8,12 @@ type Fetch = (url: string, init: RequestInit) => Promise<Response>
  * on it, and so does workerd before the compatibility date 2024-11-11. Other hosts ignore the field
  * `next`. With `internal`, Next.js passes the request on, as it does with its own.
  */
-export function uncachedFetch(ownFetch: Fetch | undefined): Fetch {
+export function uncachedFetch(send: Fetch): Fetch {
   return (url, init) => {
     // In a build, Next.js must see `revalidate: 0`. It then does not prerender the route, which
     // would be served without any check.
     const next = { revalidate: 0, internal: !isBuildOfNext() }
-    return (ownFetch ?? fetch)(url, Object.assign({ next }, init))
+    return send(url, Object.assign({ next }, init))
   }
 }
 

@@ -1,6 +1,6 @@
 import { connect, isIP, type OnReadOpts, Socket, type TcpNetConnectOpts } from 'node:net'
 import { createSecureContext, type SecureContext, connect as tlsConnect } from 'node:tls'
-import type { Endpoint } from './endpoint.ts'
+import { type Endpoint, isLoopbackHost } from './endpoint.ts'
 import { lookupWithMemory } from './name-lookup.ts'
 
 /** The TLS files of the client, as text in PEM. */
@@ -57,7 +57,7 @@ export class Connector {
     // An IPv6 address has brackets in a URL.
     const address = hostname.replace(/^\[|\]$/g, '')
     this.hasName = socketPath === undefined && isIP(address) === 0
-    this.isLocal = /^(localhost|127\.[\d.]+|::1)$/.test(address)
+    this.isLocal = isLoopbackHost(hostname)
     this.#socketPath = socketPath
     this.#address = {
       host: address,

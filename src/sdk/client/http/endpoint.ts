@@ -20,6 +20,11 @@ export function parseEndpoint(address: string): Endpoint | undefined {
   return isHttp && url.href === `${url.origin}/` ? { origin: url.origin } : undefined
 }
 
+/** For the `hostname` of a URL, which has brackets around an address of IPv6. */
+export function isLoopbackHost(hostname: string): boolean {
+  return /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname)
+}
+
 /** The inverse of `parseEndpoint`. */
 export function addressOf({ origin, socketPath }: Endpoint): string {
   return socketPath === undefined ? origin : UNIX_PREFIX + socketPath

@@ -44,8 +44,11 @@ export function isOwnDelay(request: PendingRequest, heardMs: number): boolean {
   return !request.isSent || performance.now() - heardMs < request.timeoutMs
 }
 
-/** Posts a count of failures. Resolves to the status of the response, or to undefined without one. */
-export type SendReport = (body: string) => Promise<number | undefined>
+/**
+ * Posts a count of failures. Resolves to the status of the response, or to undefined without one.
+ * `timeoutMs` is given if a call waits for it.
+ */
+export type SendReport = (body: string, timeoutMs?: number) => Promise<number | undefined>
 
 export interface RequestPool {
   /** Calls `onEnd` once, unless the request is cancelled before. */

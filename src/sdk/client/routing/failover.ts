@@ -1,9 +1,9 @@
 import { USE_IDS_HEADER } from '../../../protocols/http/check-id.ts'
 import { Timeout } from '../event-loop.ts'
-import { ForeignResponse, isFinal, LimiterFailure } from '../failure.ts'
-import { addressOf } from '../http/endpoint.ts'
+import { isFinal, LimiterFailure } from '../failure.ts'
 import type { Outcome, Reply } from '../http/outcome.ts'
 import type { PendingRequest, RequestPool } from '../http/request-pool.ts'
+import { isLikeNode } from '../platform.ts'
 import type { Priority } from '../priority.ts'
 import type { Upstream } from './upstream.ts'
 
@@ -78,6 +78,13 @@ export interface Settle<Result> {
   reject(error: unknown): void
 }
 
+function settleAfter<Result>(work: Promise<void>, settle: Settle<Result>): Settle<Result> {
+  return {
+    resolve: (result) => void work.then(() => settle.resolve(result)),
+    reject: (error) => void work.then(() => settle.reject(error)),
+  }
+}
+
 interface Attempt extends PendingRequest {
   readonly upstream: Upstream
 }
@@ -97,7 +104,7 @@ class Failover<Result> {
   readonly #priority: Priority | undefined
   readonly #traceparent: string | undefined
   #endMs: number
-  readonly #settle: Settle<Result>
+  #settle: Settle<Result>
   #pending: readonly Attempt[] = NO_ATTEMPTS
   /** The node that was asked last, while it has time to respond before the next one is asked. */
   #latest: Upstream | undefined
@@ -194,8 +201,9 @@ class Failover<Result> {
       upstream.usesIds = USE_IDS_HEADER in outcome.headers
     }
     const result = outcome instanceof Error ? outcome : this.#parse(outcome, upstream)
-    if (result instanceof ForeignResponse) result.from(addressOf(upstream.endpoint))
-    upstream.recordResult(result)
+    if (result instanceof LimiterFailure) upstream.explain(result)
+    const report = upstream.recordResult(result, this.#waitForReportMs())
+    if (report !== undefined) this.#settle = settleAfter(report, this.#settle)
     if (!(result instanceof LimiterFailure)) {
       this.#stop()
       if (result instanceof Error) this.#settle.reject(result)
@@ -203,6 +211,12 @@ class Failover<Result> {
     } else if (isFinal(result) || (result.mayBeCounted && !this.#request.isRepeatable))
       this.#reject(result)
     else if (upstream === this.#latest || this.#pending.length === 0) this.askNext(result)
+  }
+
+  /** A serverless host cancels a report that is still under way when the application has responded. */
+  #waitForReportMs(): number | undefined {
+    if (isLikeNode) return undefined
+    return Math.max(1, Math.min(this.#deadlineMs, Math.floor(this.#endMs - performance.now())))
   }
 
   #parse(reply: Reply, upstream: Upstream): Result | Error {
@@ -241,7 +255,8 @@ class Failover<Result> {
       mayBeCounted: this.#pending.some(({ isSent }) => isSent),
       isLocal,
     })
-    this.#latest?.recordResult(failure)
+    this.#latest?.explain(failure)
+    void this.#latest?.recordResult(failure)
     this.#latest = undefined
     const isOver = hold !== undefined || this.#endMs - performance.now() <= TIMER_PRECISION_MS
     if (isOver) this.#reject(failure)

@@ -1,5 +1,5 @@
-import { isRuleFailure, LimiterFailure } from '../failure.ts'
-import type { Endpoint } from '../http/endpoint.ts'
+import { ForeignResponse, isRuleFailure, LimiterFailure } from '../failure.ts'
+import { addressOf, type Endpoint } from '../http/endpoint.ts'
 import type { RequestPool, SendReport } from '../http/request-pool.ts'
 import { LimiterCircuit } from './circuit-breaker.ts'
 
@@ -22,10 +22,18 @@ export class Upstream {
   readonly sendReport: SendReport
   /** A proxy may refuse the route of reports. This holds until the address fails, as it does in a restart. */
   refusesReports = false
-  /** Called when the node has shown that it works. */
-  onResponse: (() => void) | undefined
+  /** Called when the node has shown that it works. With `waitMs`, it returns work that the call waits for. */
+  onResponse: ((waitMs?: number) => Promise<void> | undefined) | undefined
+  readonly #proxyAdvice: (() => string | undefined) | undefined
 
-  constructor(endpoint: Endpoint, pools: Pools, sendReport: SendReport) {
+  /** `proxyAdvice` returns a sentence if requests may go to a proxy in place of the node. */
+  constructor(
+    endpoint: Endpoint,
+    pools: Pools,
+    sendReport: SendReport,
+    proxyAdvice?: () => string | undefined,
+  ) {
+    this.#proxyAdvice = proxyAdvice
     this.sendReport = sendReport
     this.endpoint = endpoint
     this.pools = pools
@@ -35,9 +43,19 @@ export class Upstream {
     for (const pool of Object.values(this.pools)) pool.destroy()
   }
 
-  /** Records how a request ended. An error of the caller is a response, too. */
-  recordResult(result: unknown): void {
-    if (result instanceof LimiterFailure && result.isLocal) return
+  /** Adds what only the sender knows to the message of a failure: the address, and the way there. */
+  explain(failure: LimiterFailure): void {
+    if (failure instanceof ForeignResponse) {
+      failure.from(addressOf(this.endpoint), this.#proxyAdvice?.())
+    } else if (failure.code === 'unreachable' || failure.code === 'deadline') {
+      const advice = this.#proxyAdvice?.()
+      if (advice !== undefined) failure.message += ` ${advice}`
+    }
+  }
+
+  /** Records how a request ended. An error of the caller is a response, too. See `onResponse`. */
+  recordResult(result: unknown, waitMs?: number): Promise<void> | undefined {
+    if (result instanceof LimiterFailure && result.isLocal) return undefined
     // A node that lacks one rule still answers checks of the others.
     if (result instanceof LimiterFailure && !isRuleFailure(result.code)) {
       this.refusesReports = false
@@ -45,9 +63,9 @@ export class Upstream {
       if (rejectedPriority === undefined) {
         this.circuitBreaker.onFailure(performance.now(), retryAfterMs)
       } else this.circuitBreaker.onRejection(performance.now(), retryAfterMs, rejectedPriority)
-    } else {
-      this.circuitBreaker.onSuccess()
-      this.onResponse?.()
+      return undefined
     }
+    this.circuitBreaker.onSuccess()
+    return this.onResponse?.(waitMs)
   }
 }
