@@ -1,31 +1,32 @@
-import type { DescriptorValues, Id } from '../../base/descriptor-values.ts'
 import { assertOptions, type OptionSpec } from '../../base/options/assert-options.ts'
 import type { ClientAnswer, FallbackAnswer } from '../client/answer.ts'
 import type { Check, Client } from '../client/client.ts'
 import type { Priority } from '../client/priority.ts'
+import type {
+  CostResult,
+  DescriptorsResult,
+  KeyResult,
+  OfRequest,
+} from '../guard/callback-results.ts'
 import type { Origins } from '../guard/cors-headers.ts'
 import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 
 export type Awaitable<Value> = Value | Promise<Value>
-type OfRequest<Value> = (request: Request) => Awaitable<Value | null | undefined>
 
 /**
  * Which requests count: `all`, those with a status of 400 or more (`failed`), or the others
- * (`successful`). A function returns whether the request counts, or how many tokens it has used. It
- * is called when the body of the response has ended. A handler that throws has the status 500.
+ * (`successful`). A function returns the tokens that were used, or else a truthy value if the request
+ * counts. It is called when the body of the response has ended. A handler that throws has the status 500.
  */
 export type Count =
-  | 'all'
-  | 'failed'
-  | 'successful'
-  | ((request: Request, response: Response) => Awaitable<boolean | number>)
+  'all' | 'failed' | 'successful' | ((request: Request, response: Response) => unknown)
 
 export interface RateLimitOptions {
   readonly client: Client
   /** The name of a rule. */
   readonly rule: string
   /** Who is limited. Default: the key of the request's `address`. */
-  readonly key?: OfRequest<Id>
+  readonly key?: OfRequest<Request, KeyResult>
   /** A request without a key gets 400 (`deny`, the default), or is not limited (`skip`). */
   readonly onMissingKey?: 'deny' | 'skip'
   /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */
@@ -33,19 +34,19 @@ export interface RateLimitOptions {
   /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
   readonly origins?: Origins
   /** Tokens that a request takes. Default: the cost of the rule. */
-  readonly cost?: number | OfRequest<number>
+  readonly cost?: number | OfRequest<Request, CostResult>
   /** Names and values by which the rule can choose its tier and billing day. */
-  readonly descriptors?: OfRequest<DescriptorValues | undefined>
+  readonly descriptors?: OfRequest<Request, DescriptorsResult>
   /** The limits of the key, for a rule with `limits_from_request`. */
-  readonly limits?: Check['limits'] | OfRequest<Check['limits']>
+  readonly limits?: Check['limits'] | OfRequest<Request, Check['limits']>
   /** How important the checks are while the node is overloaded. Default: `normal`. */
   readonly priority?: Priority
   /** How long a request above the limit may wait for its turn, 0 to 60,000. */
   readonly maxWaitMs?: number
   /** If true, the answer that the handler gets says what the key has used of each limit. */
   readonly usage?: boolean
-  /** Returns `true` for requests that are not limited. */
-  readonly skip?: OfRequest<boolean>
+  /** Returns a truthy value for requests that are not limited. */
+  readonly skip?: (request: Request) => unknown
   readonly count?: Count
   /** Replaces the response to a denied request. `answer` is absent if the limiter gave none. */
   readonly onDenied?: (

@@ -2,10 +2,11 @@ import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
 import type { Check } from '../client/client.ts'
-import { addressKey, descriptorTexts, fittingKey, keyText } from '../client/keys.ts'
+import { addressKey, fittingKey, keyText } from '../client/keys.ts'
 import { isOwnRequest } from '../client/own-requests.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import { WarningLog } from '../client/warning-log.ts'
+import { givenValue, toStep } from '../guard/callback-results.ts'
 import { AllowedOrigins, originSet } from '../guard/cors-headers.ts'
 import {
   costDenial,
@@ -130,7 +131,7 @@ class FetchGuard {
       }
     }
     const skips = () => this.#options.skip?.(request)
-    if ((await (isCors ? unlessItFails(skips) : skips())) === true) return handlerOf()(undefined)
+    if (await (isCors ? unlessItFails(skips) : skips())) return handlerOf()(undefined)
     if (this.#options.key === undefined && !('address' in context)) {
       throw new Error(
         'rateLimit: a Request has no address: pass { address } after the handler, or set the option "key"',
@@ -236,11 +237,10 @@ class FetchGuard {
   /** Undefined if the request has no key. */
   async #keyOf(request: Request, context: RequestContext): Promise<string | undefined> {
     const { key: keyOf } = this.#options
-    const given = keyOf === undefined ? context.address : await keyOf(request)
+    const given = keyOf === undefined ? context.address : givenValue(await keyOf(request))
     const ofAddress = given === context.address ? addressKey(context.address) : undefined
     const key = keyOf === undefined ? ofAddress : (ofAddress ?? given)
-    if (key === undefined || key === null) return undefined
-    return keyText(key)
+    return key === undefined ? undefined : keyText(key)
   }
 
   async #checkOf(
@@ -252,14 +252,14 @@ class FetchGuard {
     const { rule, descriptors, limits, usage } = this.#options
     if (this.#options.key === undefined || (context.address && hasAddress(key, context.address)))
       this.#examineProxy(request, context)
-    return {
+    const step = toStep(
       rule,
       key,
-      cost: (typeof cost === 'function' ? await cost(request) : cost) ?? undefined,
-      descriptors: descriptorTexts((await descriptors?.(request)) ?? undefined),
-      limits: (typeof limits === 'function' ? await limits(request) : limits) ?? undefined,
-      ...(usage && { usage }),
-    }
+      typeof cost === 'function' ? await cost(request) : cost,
+      await descriptors?.(request),
+      typeof limits === 'function' ? await limits(request) : limits,
+    )
+    return usage ? Object.assign(step, { usage }) : step
   }
 
   #examineProxy(request: Request, { address }: RequestContext): void {

@@ -63,7 +63,6 @@ export function costDenial(
   warnings: WarningLog,
 ): Denial | undefined {
   if (!(error instanceof WeirRequestError) || error.code !== 'invalid_cost') return undefined
-  if (!steps.every(({ cost = 0 }) => Number.isSafeInteger(cost) && cost >= 0)) return undefined
   warnings.everyMinute(`A request is denied because of its cost. ${error}`, 'cost')
   const [, index = 0] = /\ball\[(\d+)\]/.exec(error.detail) ?? []
   const { rule, cost } = steps[Number(index)] ?? (steps[0] as Step)

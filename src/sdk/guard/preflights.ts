@@ -9,7 +9,7 @@ export { isPreflight } from '../../rules/matching/request-facts.ts'
 
 /** Undefined if a function of the app fails: it may rely on credentials, which no preflight has. */
 export async function unlessItFails<Value>(
-  call: () => Value | Promise<Value>,
+  call: () => Value | PromiseLike<Value>,
 ): Promise<Value | undefined> {
   try {
     return await call()

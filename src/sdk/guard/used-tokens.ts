@@ -1,10 +1,9 @@
 import type { Step } from '../client/client.ts'
+import { asNumber, isTokenCount } from './callback-results.ts'
 import type { UsedTokens } from './limiter-result.ts'
 
 /** The first status of responses to failed requests. */
 const FAILED_STATUS_MIN = 400
-
-type Counted = boolean | UsedTokens
 
 /** The option `count`, and the request and response of the framework. */
 export interface CountedRequest<Request, Response> {
@@ -14,7 +13,7 @@ export interface CountedRequest<Request, Response> {
     | 'all'
     | 'failed'
     | 'successful'
-    | ((request: Request, response: Response) => Counted | Promise<Counted>)
+    | ((request: Request, response: Response) => unknown)
 }
 
 /** How a request has ended. */
@@ -42,16 +41,38 @@ export async function usedTokens<Request, Response>(
     typeof count === 'function'
       ? count(request, response)
       : count === 'all' || isFailed === (count === 'failed')
-  const counted = await given
-  if (typeof counted === 'boolean') return counted || !isAnswered ? undefined : 0
-  const isByRule = typeof counted === 'object' && counted !== null && !Array.isArray(counted)
-  if (isByRule ? Object.values(counted).every(isCost) : isCost(counted)) {
-    return isCut && counted === given ? aboveEstimate(counted, steps) : counted
-  }
-  const text = isByRule ? textOf(counted) : counted
-  throw new TypeError(
-    `\`count\` returned ${text}: it must be true, false or a whole number, or such numbers by rule`,
-  )
+  const result = await given
+  const tokens = tokensIn(result, steps)
+  if (tokens !== undefined) return isCut && result === given ? aboveEstimate(tokens, steps) : tokens
+  const isUnknown = isCut && typeof result !== 'boolean'
+  return result || !isAnswered || isUnknown ? undefined : 0
+}
+
+/**
+ * Undefined if the result of `count` only says whether the request counts.
+ *
+ * @throws TypeError for a number that cannot be a cost.
+ */
+function tokensIn(result: unknown, steps: readonly Step[]): UsedTokens | undefined {
+  const number = asNumber(result)
+  if (isTokenCount(number)) return number
+  if (typeof number === 'number') throw noTokens(`${number}`)
+  if (!isByRule(result, steps)) return undefined
+  const costs = Object.entries(result).map(([rule, cost]) => [rule, asNumber(cost)] as const)
+  if (costs.every(([, cost]) => isTokenCount(cost))) return Object.fromEntries(costs) as UsedTokens
+  throw noTokens(textOf(result))
+}
+
+/** An object with nothing but numbers has misspelt its rules. Others, such as a user, are only truthy. */
+function isByRule(result: unknown, steps: readonly Step[]): result is object {
+  if (typeof result !== 'object' || result === null || Array.isArray(result)) return false
+  if (steps.some(({ rule }) => Object.hasOwn(result, rule))) return true
+  const values = Object.values(result)
+  return values.length > 0 && values.every((value) => typeof value === 'number')
+}
+
+function noTokens(text: string): TypeError {
+  return new TypeError(`\`count\` returned ${text}: tokens must be whole numbers from 0`)
 }
 
 function aboveEstimate(used: UsedTokens, steps: readonly Step[]): UsedTokens | undefined {
@@ -66,8 +87,4 @@ function textOf(costs: object): string {
   const quoted = (value: unknown) => (typeof value === 'string' ? `'${value}'` : String(value))
   const fields = Object.entries(costs).map(([rule, cost]) => `${rule}: ${quoted(cost)}`)
   return `{ ${fields.join(', ')} }`
-}
-
-function isCost(value: unknown): boolean {
-  return Number.isSafeInteger(value) && Number(value) >= 0
 }

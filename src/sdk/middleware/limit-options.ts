@@ -1,10 +1,14 @@
-import type { DescriptorValues, Id } from '../../base/descriptor-values.ts'
 import type { HeaderFamily } from '../../protocols/http/rate-limit-headers.ts'
 import type { LimitsInput } from '../../rules/evaluation/rule-answer.ts'
 import type { FallbackAnswer } from '../client/answer.ts'
 import type { Priority } from '../client/priority.ts'
+import type {
+  CostResult,
+  DescriptorsResult,
+  KeyResult,
+  OfRequest,
+} from '../guard/callback-results.ts'
 import type { Origins } from '../guard/cors-headers.ts'
-import type { UsedTokens } from '../guard/limiter-result.ts'
 
 /** How the requests of an app are limited. The same for every framework. */
 export interface LimitOptions<Request> {
@@ -12,24 +16,24 @@ export interface LimitOptions<Request> {
   readonly rule: string
   /**
    * Who is limited: a user, an API key or an address. An id counts as its text. A key that is empty
-   * or longer than 256 bytes is replaced by its hash. `undefined`: the request has no key; see `onMissingKey`. Without this
-   * option, it is the address that the framework gives as `request.ip`. All IPv6 addresses of a /64
+   * or longer than 256 bytes is replaced by its hash. `undefined`, `null` or `false`: the request has no key;
+   * see `onMissingKey`. Without this option, it is the address that the framework gives as `request.ip`. All IPv6 addresses of a /64
    * share a key, also if the function returns `request.ip`.
    */
-  readonly key: (request: Request) => Id | undefined | Promise<Id | undefined>
+  readonly key: OfRequest<Request, KeyResult>
   /**
    * Tokens that a request takes. Default, also if the function returns undefined: the cost of the
    * rule.
    */
-  readonly cost?: number | ((request: Request) => number | undefined | Promise<number | undefined>)
+  readonly cost?: number | OfRequest<Request, CostResult>
   /** Names and values by which the rule can choose its tier and billing day. */
-  readonly descriptors?: (request: Request) => DescriptorValues | Promise<DescriptorValues>
+  readonly descriptors?: OfRequest<Request, DescriptorsResult>
   /**
    * The limits of the request's key, such as `[{ rate: '5000/m', burst: 500 }]`. The rule must allow
    * it with `limits_from_request`. Default, also if the function returns undefined or null: the
    * limits of the rule.
    */
-  readonly limits?: LimitsInput | ((request: Request) => KeyLimits | Promise<KeyLimits>)
+  readonly limits?: LimitsInput | OfRequest<Request, LimitsInput>
   /**
    * How important the checks are while the node of the client is overloaded. Default: `normal`. A
    * lowered adaptive limit refuses `low` ones first.
@@ -45,8 +49,8 @@ export interface LimitOptions<Request> {
   readonly maxWaiting?: number
   /** If true, `answerOf(request).usage` says what the key has used of each limit. */
   readonly usage?: boolean
-  /** Returns `true` for requests that are not limited. */
-  readonly skip?: (request: Request) => boolean | Promise<boolean>
+  /** Returns a truthy value for requests that are not limited. */
+  readonly skip?: (request: Request) => unknown
   /**
    * Addresses and networks whose requests are not limited, such as `10.0.0.0/8`. For other
    * conditions, use `skip`.
@@ -95,8 +99,6 @@ export interface JointLimitOptions<Request>
   readonly compare?: never
 }
 
-type KeyLimits = LimitsInput | undefined | null
-
 /** The functions of an app can be asynchronous. */
 export type Awaitable<Value> = Value | Promise<Value>
 
@@ -109,7 +111,7 @@ export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
  * Which requests count, decided when the handler has ended:
  *
  * - `failed`: those with a status of 400 or more; `successful`: the others; `all`: the default.
- * - A function returns whether the request counts, or how many tokens it has used. With the option
+ * - A function returns how many tokens the request has used, or else a truthy value if it counts. With
  *   `all` it can return the tokens by the name of the rule; the other rules keep their tokens, but
  *   their permits return. A plain number other than 0 fits only rules with the same cost.
  *
@@ -118,20 +120,17 @@ export type GuardOptions<Request> = Partial<LimitOptions<Request>> & {
  * have ended, the function is called again, and the additional tokens are taken.
  */
 export type Count<Request, Response> =
-  | 'all'
-  | 'failed'
-  | 'successful'
-  | ((request: Request, response: Response) => Awaitable<boolean | UsedTokens>)
+  'all' | 'failed' | 'successful' | ((request: Request, response: Response) => unknown)
 
 /** Calls `next` with a value, at once if it is not a promise. */
 export function whenKnown<Value, Result>(
-  value: Awaitable<Value>,
+  value: Value | PromiseLike<Value>,
   next: (value: Value) => Awaitable<Result>,
 ): Awaitable<Result> {
   return isPromise(value) ? Promise.resolve(value).then(next) : next(value)
 }
 
 /** Also recognises the promises of libraries. As a key, they would all be the same text. */
-function isPromise<Value>(value: Awaitable<Value>): value is Promise<Value> {
+function isPromise<Value>(value: Value | PromiseLike<Value>): value is PromiseLike<Value> {
   return typeof (value as Partial<Promise<Value>> | null | undefined)?.then === 'function'
 }

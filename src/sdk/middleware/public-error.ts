@@ -10,6 +10,9 @@ const MESSAGE = 'the rate limit of this request is not configured correctly'
  * Messages about options and checks can list the names of all rules, so only a warning has them.
  */
 export function publicError(error: unknown, warnings: Warnings): unknown {
+  // Frameworks take `undefined` for success, and Express passes the request on for 'route'.
+  if (Object(error) !== error)
+    return new Error(`A function of the rate limit threw ${String(error)}`)
   const isRejected = error instanceof WeirRequestError
   if (!isRejected && !(error instanceof OptionError)) return error
   if (isRejected) reportRejection(error, warnings)

@@ -139,7 +139,7 @@ export class RateLimitGuard<Request extends object> {
     }
     if (isPreflightRequest(request)) return this.#preparePreflight(request)
     return whenKnown(skip?.(request), (isSkipped) => {
-      if (isSkipped === true) return NOT_LIMITED
+      if (isSkipped) return NOT_LIMITED
       return whenKnown(this.#steps.of(request), (steps): Prepared => {
         if ('missingFor' in steps) return missingKeyDenial(steps.missingFor, steps.isAddress)
         return steps.length === 0 ? NOT_LIMITED : this.#checkOf(steps)
@@ -148,7 +148,7 @@ export class RateLimitGuard<Request extends object> {
   }
 
   async #preparePreflight(request: Request): Promise<Prepared> {
-    if ((await unlessItFails(() => this.#options.skip?.(request))) === true) return NOT_LIMITED
+    if (await unlessItFails(() => this.#options.skip?.(request))) return NOT_LIMITED
     const preflight = await this.#steps.ofPreflight(request, this.#preflights)
     return preflight.length === 0 ? NOT_LIMITED : { preflight }
   }

@@ -1,5 +1,5 @@
 import type { Step } from '../client/client.ts'
-import { descriptorTexts } from '../client/keys.ts'
+import { givenValue, toStep } from '../guard/callback-results.ts'
 import { type PreflightStep, type Preflights, unlessItFails } from '../guard/preflights.ts'
 import { hasAddress } from '../guard/untrusted-proxy.ts'
 import { type Awaitable, type StepOptions, whenKnown } from './limit-options.ts'
@@ -56,7 +56,7 @@ export class RequestSteps<Request extends object> {
     const address = clientNetworkKey(request)
     for (const options of this.#steps) {
       const { key: keyOf = clientNetworkKey } = options
-      const given = (await unlessItFails(() => keyOf(request))) ?? undefined
+      const given = givenValue(await unlessItFails(() => keyOf(request)))
       if (given === undefined && this.#skipsMissingKey) continue
       const key = given === '' ? undefined : await unlessItFails(() => normalizeKey(given, request))
       const build = (one: string) => this.#toStep({ ...options, cost: 0 }, request, one)
@@ -69,8 +69,9 @@ export class RequestSteps<Request extends object> {
     const options = this.#steps[index]
     if (options === undefined) return steps
     const { rule, key: keyOf = clientNetworkKey } = options
-    return whenKnown(keyOf(request), (key) => {
-      if (key === undefined || key === null) {
+    return whenKnown(keyOf(request), (result) => {
+      const key = givenValue(result)
+      if (key === undefined) {
         const isAddress = keyOf === clientNetworkKey
         this.#proxyTrust.warnWithoutAddress(request, rule, isAddress)
         if (this.#skipsMissingKey) return this.#addFrom(index + 1, request, steps)
@@ -90,13 +91,9 @@ export class RequestSteps<Request extends object> {
       this.#proxyTrust.isClientAddress(request)
     return whenKnown(typeof cost === 'function' ? cost(request) : cost, (tokens) =>
       whenKnown(descriptors?.(request), (values) =>
-        whenKnown(typeof limits === 'function' ? limits(request) : limits, (keyLimits) => ({
-          rule,
-          key,
-          cost: tokens,
-          descriptors: descriptorTexts(values),
-          limits: keyLimits ?? undefined,
-        })),
+        whenKnown(typeof limits === 'function' ? limits(request) : limits, (keyLimits) =>
+          toStep(rule, key, tokens, values, keyLimits),
+        ),
       ),
     )
   }

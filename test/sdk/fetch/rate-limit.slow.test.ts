@@ -126,7 +126,7 @@ test('calls onDenied and onUnavailable, and leaves the log of a failure to the c
 })
 
 test('throws for a rejected check and for invalid options', async () => {
-  await expect(setUp({ rule: 'three', cost: () => 0.5 }).send()).rejects.toThrow('invalid_request')
+  await expect(setUp({ rule: 'three', cost: () => 0.5 }).send()).rejects.toThrow('invalid_cost')
   expect(() => setUp({ rule: 'three', count: 'faild' as never })).toThrow('"count" must be')
 })
 

@@ -30,6 +30,7 @@ describe.for(['Express', 'Fastify'])('if a user stops a stream of %s', (framewor
   test.for<[string, () => unknown, number]>([
     ['the estimate stays', () => 0, 4_000],
     ['the estimate of a named rule stays', () => ({ tokens: 0 }), 4_000],
+    ['the estimate stays if the usage is not known yet', () => undefined, 4_000],
     ['a higher usage counts', () => 5_000, 5_000],
     ['a promise has the exact usage', async () => 300, 300],
   ])('%s', async ([, given, used]) => {
