@@ -114,6 +114,7 @@ const ALLOW_LISTS: readonly { files: RegExp; allowed: readonly string[]; reason:
       'src/sdk/guard/',
       'src/sdk/client/',
       'src/base/descriptor-values.ts',
+      'src/base/documents/suggestion.ts',
       'src/core/limiter/check.ts',
       'src/protocols/http/errors/denial-problem.ts',
       'src/protocols/server/problem.ts',

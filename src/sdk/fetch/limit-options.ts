@@ -9,6 +9,7 @@ import type {
   OfRequest,
 } from '../guard/callback-results.ts'
 import type { Origins } from '../guard/cors-headers.ts'
+import { assertRules, type ClientOrNode, limiterOf } from '../guard/limiter-source.ts'
 import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 
 export type Awaitable<Value> = Value | Promise<Value>
@@ -21,15 +22,18 @@ export type Awaitable<Value> = Value | Promise<Value>
 export type Count =
   'all' | 'failed' | 'successful' | ((request: Request, response: Response) => unknown)
 
-export interface RateLimitOptions {
-  readonly client: Client
+/** `Rule`: the names of the rules. The compiler takes them from the type of the node. */
+export type RateLimitOptions<Rule extends string = string> = ClientOrNode<Client<Rule>> &
+  LimitOptions<NoInfer<Rule>>
+
+interface LimitOptions<Rule extends string> {
   /** The name of a rule. */
-  readonly rule: string
+  readonly rule: Rule
   /** Who is limited. Default: the key of the request's `address`. */
   readonly key?: OfRequest<Request, KeyResult>
   /** A request without a key gets 400 (`deny`, the default), or is not limited (`skip`). */
   readonly onMissingKey?: 'deny' | 'skip'
-  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client. */
+  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client or node. */
   readonly onFailure?: 'open' | 'closed'
   /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
   readonly origins?: Origins
@@ -69,7 +73,8 @@ export interface RequestContext {
 }
 
 const OPTIONS: OptionSpec<RateLimitOptions> = {
-  client: 'pass the result of createClient',
+  client: undefined,
+  node: undefined,
   rule: 'name a rule of the nodes',
   key: undefined,
   onMissingKey: undefined,
@@ -87,11 +92,18 @@ const OPTIONS: OptionSpec<RateLimitOptions> = {
   onUnavailable: undefined,
 }
 
-/** @throws Error for an unknown or missing option, or an invalid value. */
-export function assertLimitOptions(options: RateLimitOptions): void {
+/**
+ * Returns the client or node of the options.
+ *
+ * @throws Error for an unknown or missing option, an invalid value, or a rule that the node lacks.
+ */
+export function checkedLimiter(options: RateLimitOptions): Client {
   assertOptions('rateLimit', options, OPTIONS)
   for (const [name, check] of Object.entries(GUARD_OPTIONS)) {
     const value = options[name as keyof typeof GUARD_OPTIONS]
     if (value !== undefined) assertValue('rateLimit', name, value, check)
   }
+  const limiter = limiterOf('rateLimit', options)
+  assertRules('rateLimit', limiter, options)
+  return limiter
 }

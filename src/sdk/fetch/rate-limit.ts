@@ -1,7 +1,7 @@
 import { printable } from '../../base/terminal/printable.ts'
 import { PROBLEM_MEDIA_TYPE } from '../../protocols/server/problem.ts'
 import type { ClientAnswer, ReserveAnswer } from '../client/answer.ts'
-import type { Check } from '../client/client.ts'
+import type { Check, Client } from '../client/client.ts'
 import { addressKey, fittingKey, keyText } from '../client/keys.ts'
 import { isOwnRequest } from '../client/own-requests.ts'
 import { WeirRequestError } from '../client/request-error.ts'
@@ -37,8 +37,8 @@ import { hasAddress, UntrustedProxies } from '../guard/untrusted-proxy.ts'
 import { type Ending, usedTokens } from '../guard/used-tokens.ts'
 import {
   type Awaitable,
-  assertLimitOptions,
   type Count,
+  checkedLimiter,
   type RateLimitOptions,
   type RequestContext,
 } from './limit-options.ts'
@@ -64,9 +64,9 @@ export type Guard = (
  *
  * @throws Error for an invalid option.
  */
-export function createGuard(options: RateLimitOptions): Guard {
-  assertLimitOptions(options)
-  const guard = new FetchGuard(options)
+export function createGuard<Rule extends string = string>(options: RateLimitOptions<Rule>): Guard {
+  const untyped = options as RateLimitOptions
+  const guard = new FetchGuard(checkedLimiter(untyped), untyped)
   return (request, handler, context = {}) => guard.handle(request, handler, context)
 }
 
@@ -91,6 +91,7 @@ interface EndedResponse extends Ending {
 const PASS_ADDRESS = 'pass the last address of that header as { address }'
 
 class FetchGuard {
+  readonly #client: Client
   readonly #options: RateLimitOptions
   // biome-ignore lint/plugin: It is the only log that all hosts have.
   readonly #warnings = new WarningLog((text) => console.warn(`WeirWarning: ${printable(text)}`))
@@ -99,12 +100,13 @@ class FetchGuard {
   readonly #preflights: Preflights
   readonly #proxies: UntrustedProxies
 
-  constructor(options: RateLimitOptions) {
+  constructor(client: Client, options: RateLimitOptions) {
+    this.#client = client
     this.#options = options
     this.#listedOrigins = originSet(options.origins)
     const fit = (key: string) => fittingKey(key, sha256)
-    this.#preflights = new Preflights(adjustWith(options.client), fit, this.#warnings)
-    this.#proxies = new UntrustedProxies(options.client, this.#warnings, PASS_ADDRESS)
+    this.#preflights = new Preflights(adjustWith(client), fit, this.#warnings)
+    this.#proxies = new UntrustedProxies(client, this.#warnings, PASS_ADDRESS)
   }
 
   async handle(request: Request, handler: Handler, context: RequestContext): Promise<Response> {
@@ -145,7 +147,7 @@ class FetchGuard {
   }
 
   async #preflight(request: Request, next: Handler, context: RequestContext): Promise<Response> {
-    const { client, usage, onMissingKey } = this.#options
+    const { usage, onMissingKey } = this.#options
     const key = await unlessItFails(() => this.#keyOf(request, context))
     if (key === undefined && onMissingKey === 'skip') return next(undefined)
     const { probe, count } = await this.#preflights.stepOf(
@@ -155,7 +157,7 @@ class FetchGuard {
       (one) => this.#checkOf(request, one, 0, context),
     )
     const given = await this.#preflights.probe([probe], ([step = probe]) =>
-      client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
+      this.#client.check(usage ? { usage, ...step } : step, this.#callOptions(request)),
     )
     const answer = given && this.#receive(request, preflightAnswer(given))
     if (answer?.allowed === false) return this.#deny(request, denialOf(answer), answer)
@@ -190,7 +192,7 @@ class FetchGuard {
     context: RequestContext,
     isPreflight = false,
   ): Promise<Response> {
-    const { client, rule, maxWaitMs } = this.#options
+    const { rule, maxWaitMs } = this.#options
     let answer: ReserveAnswer
     try {
       answer = await this.#ask(request, check, count)
@@ -203,7 +205,7 @@ class FetchGuard {
       return new Response(null, { status: CLIENT_LEFT })
     }
     answer = this.#receive(request, answer)
-    if (check.limits) GivenLimits.of(client).note(this, withFittingKey(check), this.#warnings)
+    if (check.limits) GivenLimits.of(this.#client).note(this, withFittingKey(check), this.#warnings)
     if (!answer.allowed) {
       if (isPreflight && !refusesPreflight(answer)) return handler(answer)
       if (!isPreflight && !answer.failure && request.headers.has('origin')) {
@@ -229,8 +231,8 @@ class FetchGuard {
   }
 
   #hold(check: Check, answer: ReserveAnswer): HeldTokens | undefined {
-    const { client } = this.#options
-    const result = { answer, headers: {}, settle: settleWith(client, answer.reservation) }
+    const client = this.#client
+    const result = { answer, settle: settleWith(client, answer.reservation) }
     return HeldTokens.of([check], result, { adjust: adjustWith(client), warnings: this.#warnings })
   }
 
@@ -275,7 +277,8 @@ class FetchGuard {
   }
 
   #ask(request: Request, check: Check, count: Count): Promise<ReserveAnswer> {
-    const { client, maxWaitMs } = this.#options
+    const client = this.#client
+    const { maxWaitMs } = this.#options
     const usual = this.#callOptions(request)
     // Only a waiting call gets the signal. Any other one may take a permit after it is aborted.
     const options = maxWaitMs ? { signal: request.signal, ...usual } : usual

@@ -26,11 +26,7 @@ export function limitDenial({ answer, headers, policy }: LimiterResult): Denial 
       : problem('overloaded', 'Requests cannot be counted at the moment: retry later.', {
           retryAfterMs,
         })
-  // A node in this process sends none if waiting does not help.
-  const isFromClient = failure !== undefined || 'headers' in answer
-  const fields = isFromClient
-    ? { ...headers, 'retry-after': `${retryAfterSeconds(answer)}` }
-    : headers
+  const fields = { ...headers, 'retry-after': `${retryAfterSeconds(answer)}` }
   return { allowed: false, status: body.status, headers: fields, problem: body, answer }
 }
 

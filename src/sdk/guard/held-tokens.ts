@@ -4,7 +4,6 @@ import {
   type Adjust,
   hasOneLimit,
   type LimiterResult,
-  policiesOf,
   type Settle,
   type UsedTokens,
 } from './limiter-result.ts'
@@ -32,13 +31,13 @@ export class HeldTokens {
   /** Undefined if the request holds nothing that can return. */
   static of(
     steps: readonly Step[],
-    result: Omit<LimiterResult, 'policy'>,
+    result: Pick<LimiterResult, 'answer' | 'settle'>,
     target: TokenReturn,
   ): HeldTokens | undefined {
     const { answer, settle } = result
     if (answer.failure !== undefined || (!answer.permit && settle === undefined)) return undefined
     const permits = steps.filter((_, at) => (answer.steps?.[at] ?? answer).permit)
-    return new HeldTokens(steps, permits, settle, policiesOf(result), target)
+    return new HeldTokens(steps, permits, settle, answer.headers['ratelimit-policy'], target)
   }
 
   private constructor(

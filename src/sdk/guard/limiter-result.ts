@@ -1,9 +1,9 @@
-import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
+import type { ClientAnswer, FallbackAnswer, NodeAnswer } from '../client/answer.ts'
 import type { Client, Step } from '../client/client.ts'
 import { isRuleFailure, ruleNamedIn } from '../client/failure.ts'
 
 /** The answer to the check of a request, from a sidecar or a node in this process. */
-export type LimitAnswer = Omit<NodeAnswer, 'headers'> | FallbackAnswer
+export type LimitAnswer = ClientAnswer
 
 /** Tokens that a request has used: one number, or one for each named rule of the option `all`. */
 export type UsedTokens = number | Readonly<Record<string, number>>
@@ -62,15 +62,9 @@ export function hasOneLimit(policies: string | undefined, rule: string): boolean
   return policies?.includes(`"${rule}"`) === true && !policies.includes(`"${rule}/`)
 }
 
-/** The field `RateLimit-Policy` of the node. The app may have chosen other fields for its response. */
-export function policiesOf(result: Pick<LimiterResult, 'answer' | 'headers'>): string | undefined {
-  const { headers = result.headers } = result.answer as Partial<NodeAnswer>
-  return headers['ratelimit-policy']
-}
-
 const RETRY_AFTER_FAILURE_MS = 1_000
 
-export function fallbackAnswer(
+function fallbackAnswer(
   cause: Pick<FallbackAnswer, 'rule' | 'failure'>,
   onFailure: 'open' | 'closed',
 ): FallbackAnswer {

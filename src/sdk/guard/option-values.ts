@@ -46,6 +46,7 @@ export const STEP_OPTIONS = {
 /** The options of Express, Fastify and `weir/fetch`. */
 export const GUARD_OPTIONS = {
   client: { expected: 'a client from `createClient`', accepts: hasMethod('check') },
+  node: { expected: 'a node from `await createNode`', accepts: hasMethod('check') },
   ...STEP_OPTIONS,
   priority: oneOf('low', 'normal', 'high'),
   maxWaitMs: wholeNumber(MAX_WAIT_MS),

@@ -1,4 +1,5 @@
 import { PREFLIGHT_PREFIXES } from '../../rules/matching/request-facts.ts'
+import type { Decided } from '../client/answer.ts'
 import type { Step } from '../client/client.ts'
 import { WeirRequestError } from '../client/request-error.ts'
 import type { WarningLog } from '../client/warning-log.ts'
@@ -18,7 +19,7 @@ export async function unlessItFails<Value>(
   }
 }
 
-function isBlock(answer: LimitAnswer): boolean {
+function isBlock(answer: LimitAnswer | Decided): boolean {
   return answer.reason === 'blocked' && !answer.blockedByPlan
 }
 
@@ -26,10 +27,8 @@ function isBlock(answer: LimitAnswer): boolean {
 export function preflightAnswer<Answer extends LimitAnswer>(answer: Answer): Answer {
   if (answer.allowed || answer.failure !== undefined) return answer
   if ([answer, ...(answer.steps ?? [])].some(isBlock)) return answer
-  const passed = { ...answer, allowed: true, retryAfterMs: 0 }
-  if (!('headers' in answer)) return passed
-  const { 'retry-after': _, ...headers } = answer.headers as Record<string, string>
-  return { ...passed, headers }
+  const { 'retry-after': _, ...headers } = answer.headers
+  return { ...answer, allowed: true, retryAfterMs: 0, headers }
 }
 
 /** Whether the count of a preflight refuses it. It has no credentials, so a plan of 0 says nothing. */

@@ -14,7 +14,7 @@ export function runHandler(handler: () => unknown, onError: (error: unknown) => 
   }
 }
 
-/** For a client of the app, or a node in this process. The clients of Weir log their failures themselves. */
+/** For a client of the app. The clients and nodes of Weir log their failures themselves. */
 export function reportUnlogged(answer: FallbackAnswer, warnings: WarningLog): void {
   const { allowed, failure } = answer
   if (loggedFailures.has(failure)) return

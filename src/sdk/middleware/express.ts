@@ -22,7 +22,7 @@ import {
   whenKnown,
 } from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
-import { checkSourceAndRules, LIMIT_OPTIONS, validOptions } from './option-checks.ts'
+import { checkedLimiter, LIMIT_OPTIONS, validOptions } from './option-checks.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { publicError } from './public-error.ts'
 import { type GuardResult, RateLimitGuard, runDecision } from './rate-limit-guard.ts'
@@ -36,8 +36,13 @@ export type { Source } from './limiter-adapter.ts'
 export { answerOf } from './rate-limit-guard.ts'
 export { clientNetworkKey } from './request-key.ts'
 
-export type RateLimitOptions<Request, Response> = Source &
-  (LimitOptions<Request> | Omit<LimitOptions<Request>, 'key'> | JointLimitOptions<Request>) & {
+/** `Rule`: the names of the rules. The compiler takes them from the type of the node. */
+export type RateLimitOptions<Request, Response, Rule extends string = string> = Source<Rule> &
+  (
+    | LimitOptions<Request, NoInfer<Rule>>
+    | Omit<LimitOptions<Request, NoInfer<Rule>>, 'key'>
+    | JointLimitOptions<Request, NoInfer<Rule>>
+  ) & {
     /** Which requests count. Default: all. */
     readonly count?: Count<Request, Response>
     /**
@@ -63,18 +68,20 @@ export type RateLimit<Request, Response> = (
 export function rateLimit<
   Request extends IncomingMessage = ExpressRequest,
   Response extends ServerResponse = ExpressResponse,
+  Rule extends string = string,
 >(
-  options: RateLimitOptions<Request, Response>,
+  options: RateLimitOptions<Request, Response, Rule>,
 ): RateLimit<Request, Response> & RateLimit<IncomingMessage, ServerResponse> {
   const warnings = new Warnings()
-  const valid = validOptions('rateLimit', options ?? {}, LIMIT_OPTIONS)
-  checkSourceAndRules('rateLimit', valid)
+  const untyped = (options ?? {}) as RateLimitOptions<Request, Response>
+  const valid = validOptions('rateLimit', untyped, LIMIT_OPTIONS)
+  const limiter = checkedLimiter('rateLimit', valid)
   const { count = 'all', onDenied, compare: deniedStatus } = valid
   const limits: GuardOptions<Request> = valid
   if ((limits.rule ?? limits.all) === undefined) {
     throw new OptionError('rateLimit: missing option "rule"')
   }
-  const guard = new RateLimitGuard<Request>(valid, limits, warnings)
+  const guard = new RateLimitGuard<Request>(limiter, limits, warnings)
   const origins = new AllowedOrigins(warnings)
   const listedOrigins = originSet(valid.origins)
 

@@ -4,12 +4,13 @@ import type { Count, LimitOptions, StepOptions } from './limit-options.ts'
 import type { Source } from './limiter-adapter.ts'
 
 /** How requests are limited, and how denied requests are answered. */
-export interface RouteRateLimit extends LimitOptions<FastifyRequest> {
+export interface RouteRateLimit<Rule extends string = string>
+  extends LimitOptions<FastifyRequest, Rule> {
   /**
    * In place of `rule`: 1 to 8 rules with one verdict. A request takes its tokens under all of them,
    * or none. `rule` or `all` of a route replaces both options of the plugin.
    */
-  readonly all?: readonly StepOptions<FastifyRequest>[]
+  readonly all?: readonly StepOptions<FastifyRequest, Rule>[]
   /** Which requests count. Default: all. */
   readonly count?: Count<FastifyRequest, FastifyReply>
   /**
@@ -26,8 +27,8 @@ export interface RouteRateLimit extends LimitOptions<FastifyRequest> {
 }
 
 /** Without `rule` and `all`, only routes that set one of them are limited. */
-export type RateLimitOptions = Source &
-  (Omit<RouteRateLimit, 'rule'> | Omit<RouteRateLimit, 'rule' | 'key'>) & {
-    readonly rule?: string
+export type RateLimitOptions<Rule extends string = string> = Source<Rule> &
+  (Omit<RouteRateLimit<Rule>, 'rule'> | Omit<RouteRateLimit<Rule>, 'rule' | 'key'>) & {
+    readonly rule?: Rule
     readonly hook?: 'onRequest' | 'preHandler'
   }

@@ -2,7 +2,7 @@ import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fast
 import { originSet } from '../guard/cors-headers.ts'
 import { OptionError } from '../guard/option-values.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
-import { checkSourceAndRules, FASTIFY_OPTIONS, validOptions } from './option-checks.ts'
+import { checkedLimiter, FASTIFY_OPTIONS, validOptions } from './option-checks.ts'
 import { RateLimitGuard } from './rate-limit-guard.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -95,10 +95,10 @@ export class RouteGuards {
   }
 
   #createGuard(owner: string, options: RateLimitOptions): RouteGuard | undefined {
-    checkSourceAndRules(owner, options)
+    const limiter = checkedLimiter(owner, options)
     const { rule, all, hook = 'onRequest', count = 'all', onDenied, compare } = options
     if (rule === undefined && all === undefined) return undefined
-    const guard = new RateLimitGuard(options, options, this.#warnings, isRouteOfRequests)
+    const guard = new RateLimitGuard(limiter, options, this.#warnings, isRouteOfRequests)
     return { guard, hook, count, onDenied, compare, origins: originSet(options.origins) }
   }
 }

@@ -21,6 +21,7 @@ import { callBeforeBody, hasUnreadBody } from './early-body.ts'
 import type { RateLimitOptions, RouteRateLimit } from './fastify-options.ts'
 import { type RouteGuard, RouteGuards } from './fastify-routes.ts'
 import { type Awaitable, whenKnown } from './limit-options.ts'
+import type { Limiter } from './limiter-adapter.ts'
 import { compareAfterResponse } from './outcome/compare-after-response.ts'
 import { afterCall, ResponseWatch } from './outcome/response-watch.ts'
 import { publicError } from './public-error.ts'
@@ -43,17 +44,31 @@ declare module 'fastify' {
   }
 }
 
+/** The names of the rules of a node. */
+type RuleOf<Node> = Node extends Limiter<infer Rule> ? Rule : string
+
+/** `register` infers nothing from the options, so the node is a type argument: `rateLimit<typeof node>`. */
+interface Plugin {
+  <Node extends Limiter>(
+    ...args: Parameters<FastifyPluginCallback<RateLimitOptions<RuleOf<Node>>>>
+  ): void
+  (...args: Parameters<FastifyPluginCallback<RateLimitOptions>>): void
+}
+
 /**
  * Limits the requests of the scope in which it is registered, including inner scopes. If it is
  * registered again in an inner scope, both limits apply there. If the app sends the reply before
  * the limiter answers, the plugin does nothing.
  *
+ * Closing the application closes its `node`, unless another open application has it. A `client` stays open.
+ *
  * The start fails for an invalid option, and if nothing is limited.
  */
-export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
+export const rateLimit: Plugin = fastifyPlugin(
   (app, options: RateLimitOptions, done) => {
     const warnings = new Warnings()
     try {
+      closeWithApp(app, options.node)
       addHooks(app, new RouteGuards(app, options, warnings), warnings)
       done()
     } catch (error) {
@@ -62,6 +77,20 @@ export const rateLimit: FastifyPluginCallback<RateLimitOptions> = fastifyPlugin(
   },
   { name: 'weir', fastify: '5.x' },
 )
+
+/** For each node, how many plugins of open applications have it. */
+const pluginCounts = new WeakMap<Limiter, number>()
+
+/** Fastify calls the hook when its server has answered the requests in flight. */
+function closeWithApp(app: FastifyInstance, node: Limiter | undefined): void {
+  if (node?.close === undefined) return
+  pluginCounts.set(node, (pluginCounts.get(node) ?? 0) + 1)
+  app.addHook('onClose', async () => {
+    const others = (pluginCounts.get(node) ?? 1) - 1
+    pluginCounts.set(node, others)
+    if (others === 0) await node.close?.()
+  })
+}
 
 /** Their CORS fields may come from the `origins` of one route, so other routes do not repeat them. */
 const deniedReplies = new WeakSet<FastifyReply>()

@@ -11,9 +11,9 @@ import type {
 import type { Origins } from '../guard/cors-headers.ts'
 
 /** How the requests of an app are limited. The same for every framework. */
-export interface LimitOptions<Request> {
+export interface LimitOptions<Request, Rule extends string = string> {
   /** The name of a rule. */
-  readonly rule: string
+  readonly rule: Rule
   /**
    * Who is limited: a user, an API key or an address. An id counts as its text. A key that is empty
    * or longer than 256 bytes is replaced by its hash. `undefined`, `null` or `false`: the request has no key;
@@ -61,7 +61,7 @@ export interface LimitOptions<Request> {
    * (`skip`). With `deny`, a CORS preflight is checked under its address.
    */
   readonly onMissingKey?: 'deny' | 'skip'
-  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client; `closed` with a node. */
+  /** Whether requests pass (`open`) or get 503 (`closed`) if the limiter fails. Default: as the client or node. */
   readonly onFailure?: 'open' | 'closed'
   /** Origins whose scripts may read denials, if the CORS handler comes after the limit. */
   readonly origins?: Origins
@@ -76,9 +76,8 @@ export interface LimitOptions<Request> {
    */
   readonly compare?: number
   /**
-   * Header fields of the response. Default: with a client, the fields that the sidecar sends, which
-   * knows the setting of each rule; with a node in this process, `draft-11`. Draft fields cannot be
-   * added here if the sidecar does not send them (`legacy`, `none`).
+   * Header fields of the response. Default: those of the answer, as the rule sets them. Draft fields
+   * cannot be added here if the answer lacks them (`legacy`, `none`).
    */
   readonly headers?: HeaderFamily
 }
@@ -87,14 +86,17 @@ export interface LimitOptions<Request> {
  * One rule of the option `all`. What it does not set comes from the options beside `all`, whose
  * functions are called once for each such rule.
  */
-export type StepOptions<Request> = Pick<LimitOptions<Request>, 'rule'> &
+export type StepOptions<Request, Rule extends string = string> = Pick<
+  LimitOptions<Request, Rule>,
+  'rule'
+> &
   Partial<Pick<LimitOptions<Request>, 'key' | 'cost' | 'descriptors' | 'limits'>>
 
 /** Options with several rules in place of one. */
-export interface JointLimitOptions<Request>
+export interface JointLimitOptions<Request, Rule extends string = string>
   extends Partial<Omit<LimitOptions<Request>, 'rule' | 'compare'>> {
   /** 1 to 8 rules with one verdict: a request takes its tokens under all of them, or none. */
-  readonly all: readonly StepOptions<Request>[]
+  readonly all: readonly StepOptions<Request, Rule>[]
   readonly rule?: never
   readonly compare?: never
 }

@@ -2,7 +2,6 @@ import { type List, parseList } from 'structured-headers'
 import {
   type HeaderFamily,
   legacyHeaders,
-  type RuleBookSource,
   serializeRateLimit,
 } from '../../protocols/http/rate-limit-headers.ts'
 import type { FallbackAnswer, NodeAnswer } from '../client/answer.ts'
@@ -15,14 +14,14 @@ import {
   RESERVATION_MS_MAX,
   settleWith,
 } from '../guard/limiter-result.ts'
+import type { ClientOrNode } from '../guard/limiter-source.ts'
 
 /** A test double needs only the methods that its limits use. Without `slot`, waiting requests have no order. */
-type LimiterClient = Pick<Client, 'check'> & Partial<Client>
+export type Limiter<Rule extends string = string> = Pick<Client<Rule>, 'check'> &
+  Partial<Client<Rule>>
 
 /** What decides checks: a sidecar over HTTP, or a node in this process, from `createNode`. */
-export type Source =
-  | { readonly client: LimiterClient; readonly node?: undefined }
-  | { readonly node: LimiterClient; readonly client?: undefined }
+export type Source<Rule extends string = string> = ClientOrNode<Limiter<Rule>>
 
 /** What the limiter needs to know about a request besides its check. */
 export interface RequestContext {
@@ -32,41 +31,24 @@ export interface RequestContext {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The methods throw a WeirRequestError for an invalid check, directly or through the promise. */
+/** The methods reject with a WeirRequestError for an invalid check. */
 export interface LimiterAdapter {
-  check(check: Check | StepsCheck, context: RequestContext): LimiterResult | Promise<LimiterResult>
+  check(check: Check | StepsCheck, context: RequestContext): Promise<LimiterResult>
   /** Like `check`, for a cost that is corrected later. */
   reserve(check: Check | StepsCheck, context: RequestContext): Promise<LimiterResult>
   readonly adjust: Adjust
 }
 
 export interface AdapterOptions {
-  /**
-   * The header fields of the response. Default: the fields of a sidecar are passed on unchanged, and
-   * a node in this process uses the draft.
-   */
+  /** The header fields of the response. Default: those of the answer. */
   readonly headers?: HeaderFamily | undefined
   readonly priority?: Priority | undefined
   readonly onFailure?: 'open' | 'closed' | undefined
 }
 
 export function createLimiterAdapter(
-  source: Source,
+  client: Limiter,
   { headers: family, priority, onFailure }: AdapterOptions,
-): LimiterAdapter {
-  return createClientAdapter(source.client ?? source.node, family, priority, onFailure)
-}
-
-/** A node from `createNode` has its rules, although its public type does not show them. */
-export function hasRuleBook(node: unknown): node is RuleBookSource {
-  return (node as Partial<RuleBookSource>).book !== undefined
-}
-
-function createClientAdapter(
-  client: LimiterClient,
-  family: HeaderFamily | undefined,
-  priority: Priority | undefined,
-  onFailure: 'open' | 'closed' | undefined,
 ): LimiterAdapter {
   const ofLimit = (priority ?? onFailure) && {
     ...(priority && { priority }),

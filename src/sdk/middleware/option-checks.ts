@@ -1,6 +1,7 @@
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { STEPS_MAX } from '../../rules/evaluation/rule-answer.ts'
 import { parseNetwork } from '../../rules/matching/ip-network.ts'
+import { assertRules, limiterOf, type RuleNames } from '../guard/limiter-source.ts'
 import {
   assertValue,
   GUARD_OPTIONS,
@@ -10,14 +11,13 @@ import {
   STEP_OPTIONS,
   wholeNumber,
 } from '../guard/option-values.ts'
-import { hasRuleBook } from './limiter-adapter.ts'
+import type { Limiter, Source } from './limiter-adapter.ts'
 
 const WAITING_MAX = 1_000_000
 
 /** The options of both frameworks. */
 export const LIMIT_OPTIONS = {
   ...GUARD_OPTIONS,
-  node: { expected: 'a node from `createNode`', accepts: hasRuleBook },
   all: {
     expected: `a list of 1 to ${STEPS_MAX} steps, such as [{ rule: "per-user", key }, { rule: "per-team", key }]`,
     accepts: (value) =>
@@ -73,38 +73,21 @@ function adviceFor(name: string, known: readonly string[]): string {
   return advice === undefined ? suggestion(name, known) : `(${advice})`
 }
 
-interface SourceAndRules {
-  readonly client?: unknown
-  readonly node?: unknown
-  readonly rule?: string | undefined
-  readonly all?: readonly { readonly rule: string }[] | undefined
-  readonly compare?: number | undefined
-  readonly onFailure?: unknown
-}
+type Rules = RuleNames & { readonly compare?: number | undefined }
 
 /**
- * @throws OptionError if neither a client nor a node is given, or `all` is not valid. Also if the node
- * in this process lacks a rule, unless `onFailure` says what happens until a reload adds it.
+ * Returns the client or node of the options.
+ *
+ * @throws OptionError if there is none, `all` is not valid, or a node lacks a rule.
  */
-export function checkSourceAndRules(owner: string, options: SourceAndRules): void {
-  const { client, node, all = [options] } = options
-  if (client === undefined && node === undefined) {
-    throw new OptionError(
-      `${owner}: missing option "client" or "node": set a client from \`createClient\`, or a node from \`createNode\``,
-    )
-  }
+export function checkedLimiter(owner: string, options: Source & Rules): Limiter {
+  const limiter = limiterOf(owner, options)
   checkSteps(owner, options)
-  if (client !== undefined || !hasRuleBook(node) || options.onFailure !== undefined) return
-  const names = node.book.definitions.map(({ name }) => name)
-  for (const { rule } of all) {
-    if (rule === undefined || names.includes(rule)) continue
-    throw new OptionError(
-      `${owner}: the node has no rule "${rule}" ${suggestion(rule, names)}. If a reload adds it, set "onFailure" for the time until then`,
-    )
-  }
+  assertRules(owner, limiter, options)
+  return limiter
 }
 
-function checkSteps(owner: string, { rule, all, compare }: SourceAndRules): void {
+function checkSteps(owner: string, { rule, all, compare }: Rules): void {
   if (all === undefined) return
   if (rule !== undefined) {
     throw new OptionError(`${owner}: "rule" and "all" are both set: move the rule into "all"`)

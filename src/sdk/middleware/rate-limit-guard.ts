@@ -34,9 +34,9 @@ import { type CountedRequest, type Ending, usedTokens } from '../guard/used-toke
 import { type Awaitable, type GuardOptions, whenKnown } from './limit-options.ts'
 import {
   createLimiterAdapter,
+  type Limiter,
   type LimiterAdapter,
   type RequestContext,
-  type Source,
 } from './limiter-adapter.ts'
 import { LimiterState } from './outcome/limiter-state.ts'
 import { LoadReporter } from './outcome/load-reporter.ts'
@@ -92,14 +92,14 @@ export class RateLimitGuard<Request extends object> {
   #waiting = 0
 
   constructor(
-    source: Source,
+    limiter: Limiter,
     options: GuardOptions<Request> & { readonly count?: unknown },
     warnings = new Warnings(),
     countsPreflight: (request: Request) => boolean = () => true,
   ) {
     this.#options = options
-    const state = LimiterState.of(source)
-    this.#limiter = createLimiterAdapter(source, options)
+    const state = LimiterState.of(limiter)
+    this.#limiter = createLimiterAdapter(limiter, options)
     this.#limiterState = state
     this.#tokenReturn = {
       adjust: this.#limiter.adjust,
@@ -108,7 +108,6 @@ export class RateLimitGuard<Request extends object> {
     }
     this.#allowList = new AllowList(options.allowList ?? [])
     this.#warnings = warnings
-    const limiter = source.client ?? source.node
     this.#proxyTrust = new ProxyTrust(limiter, warnings)
     this.#steps = new RequestSteps(options, this.#proxyTrust)
     this.callsApp = this.#steps.callsApp || options.skip !== undefined
@@ -215,10 +214,10 @@ export class RateLimitGuard<Request extends object> {
     request: Request,
     prepared: Check | StepsCheck,
     response?: RawResponse,
-  ): Awaitable<GuardResult> {
+  ): Promise<GuardResult> {
     const { maxWaitMs, maxWaiting = WAITING_DEFAULT } = this.#options
     const traceparent = traceparentOf(request)
-    const ask = (): Awaitable<LimiterResult | undefined> => {
+    const ask = (): Promise<LimiterResult | undefined> => {
       if (maxWaitMs === undefined) return this.#ask(request, prepared, { traceparent })
       const check = { ...prepared, maxWaitMs: this.#waiting < maxWaiting ? maxWaitMs : 0 }
       return this.#wait(request, check, response)
@@ -230,13 +229,8 @@ export class RateLimitGuard<Request extends object> {
     const steps = stepsOf(prepared)
     const toResult = (result: LimiterResult | undefined) =>
       result === undefined ? ABANDONED : this.#toGuardResult(request, steps, result, response)
-    try {
-      const result = whenKnown(settled, ask)
-      if (!(result instanceof Promise)) return toResult(result)
-      return result.then(toResult, (error) => this.#denyCost(error, steps))
-    } catch (error) {
-      return this.#denyCost(error, steps)
-    }
+    const asked = settled === undefined ? ask() : settled.then(ask)
+    return asked.then(toResult, (error) => this.#denyCost(error, steps))
   }
 
   /**
@@ -295,7 +289,7 @@ export class RateLimitGuard<Request extends object> {
     request: Request,
     check: Check | StepsCheck,
     context: RequestContext,
-  ): Awaitable<LimiterResult> {
+  ): Promise<LimiterResult> {
     const { count = 'all' } = this.#options
     return count === 'all' || isPreflightRequest(request)
       ? this.#limiter.check(check, context)

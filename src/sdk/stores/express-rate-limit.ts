@@ -7,6 +7,7 @@ import {
   type CounterNames,
   firstHitWindow,
   HITS_MAX,
+  isShared,
   placeInCode,
   RATE_WINDOW_MS_MAX,
   type SharedClient,
@@ -17,7 +18,7 @@ import {
 } from './store-client.ts'
 
 /**
- * A client, or the options of `createClient`. `onFailure` is `closed` by default: the store then
+ * A client, a node, or the options of `createClient`. `onFailure` is `closed` by default: the store then
  * throws like any other, and `passOnStoreError` decides.
  */
 export type WeirStoreOptions = CounterNames &
@@ -60,8 +61,9 @@ export class WeirStore {
   /** @throws Error for an invalid option. */
   constructor(options: WeirStoreOptions)
   constructor(options: WeirStoreOptions = {}) {
-    const complete =
-      'client' in options ? options : { ...options, onFailure: options.onFailure ?? 'closed' }
+    const complete = isShared(options)
+      ? options
+      : { ...options, onFailure: options.onFailure ?? 'closed' }
     this.#client = new StoreClient('WeirStore', complete)
     this.#hasOwnPrefix = options.prefix !== undefined
     this.prefix = options.prefix ?? ''

@@ -12,7 +12,7 @@ import {
   windowMsOf,
 } from './store-client.ts'
 
-/** A client, or the options of `createClient`. */
+/** A client, a node, or the options of `createClient`. */
 export type WeirThrottlerStorageOptions = CounterNames &
   (SharedClient | WithDefaultUrl<ClientOptions>)
 

@@ -7,9 +7,11 @@ import { keyText } from '../client/keys.ts'
 import { COUNT_MAX, type Count, ExpiringCounts } from './expiring-counts.ts'
 import {
   type CounterNames,
+  isShared,
   placeInCode,
   type SharedClient,
   StoreClient,
+  type StoreLimiter,
   warnings,
 } from './store-client.ts'
 
@@ -17,13 +19,13 @@ type RedisOptions = ConstructorParameters<typeof RateLimiterRedis>[0]
 type OwnClient = Omit<ClientOptions, 'onFailure'> & Partial<Pick<ClientOptions, 'onFailure'>>
 
 /**
- * The options of `RateLimiterRedis`, with a client of Weir or the options of `createClient`.
+ * The options of `RateLimiterRedis`, with a client or node of Weir, or the options of `createClient`.
  * `onFailure` is `closed` by default: calls then fail as with Redis, and `insuranceLimiter` applies.
  */
 export type RateLimiterWeirOptions = Omit<RedisOptions, 'storeClient' | 'customIncrTtlLuaScript'> &
   Pick<CounterNames, 'rule'> &
   (
-    | { readonly storeClient: SharedClient['client'] }
+    | { readonly storeClient: StoreLimiter }
     | ((SharedClient | WithDefaultUrl<OwnClient>) & { readonly storeClient?: unknown })
   )
 
@@ -49,7 +51,7 @@ const LIBRARY_OPTIONS = [
   'useRedis3AndLowerPackage',
 ]
 
-const WEIR_OPTIONS = ['client', 'rule', ...Object.keys(CLIENT_OPTIONS)]
+const WEIR_OPTIONS = ['client', 'node', 'rule', ...Object.keys(CLIENT_OPTIONS)]
 /** These are errors, because ignoring them would change what is counted. Any other option is ignored. */
 const REFUSED_OPTIONS = ['prefix', 'customIncrTtlLuaScript']
 
@@ -165,14 +167,14 @@ function clientOptionsOf(
     ),
   )
   if ('prefix' in own) throw new Error('RateLimiterWeir: unknown option "prefix": use "keyPrefix"')
-  if ('client' in own) return own as SharedClient
+  if (isShared(own)) return own
   const given = own as WithDefaultUrl<OwnClient>
   if (given.url === undefined) {
-    const client = options.storeClient as SharedClient['client'] | undefined
+    const client = options.storeClient as StoreLimiter | undefined
     if (typeof client?.refund === 'function') return { ...own, client }
     if (defaultUrls() === undefined) {
       throw new Error(
-        'RateLimiterWeir: missing option "url": set the address of a node in place of the client of Redis. Or set the variable WEIR_URL',
+        'RateLimiterWeir: missing option "url": set the address of a node in place of the client of Redis. Or set the variable WEIR_URL, or the option "node"',
       )
     }
   }

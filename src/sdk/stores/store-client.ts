@@ -3,6 +3,8 @@ import type { Decided, NodeAnswer } from '../client/answer.ts'
 import type { Check, Client, Step, StepsCheck } from '../client/client.ts'
 import type { WithDefaultUrl } from '../client/client-options.ts'
 import type { ClientOptions } from '../client/create-client.ts'
+import { type ClientOrNode, limiterOf, rulesOf } from '../guard/limiter-source.ts'
+import { assertValue, GUARD_OPTIONS } from '../guard/option-values.ts'
 import { reportUnlogged } from '../guard/reports.ts'
 import { publicError } from '../middleware/public-error.ts'
 import { Warnings } from '../middleware/warnings.ts'
@@ -16,9 +18,14 @@ export interface CounterNames {
   readonly prefix?: string | undefined
 }
 
-/** A client of the application, which also closes it. */
-export interface SharedClient {
-  readonly client: Pick<Client, 'check' | 'refund' | 'penalty'>
+/** What a store needs of a client or node. */
+export type StoreLimiter = Pick<Client, 'check' | 'refund' | 'penalty'>
+
+/** A client or node of the application, which also closes it. */
+export type SharedClient = ClientOrNode<StoreLimiter>
+
+export function isShared(options: object): options is SharedClient {
+  return 'client' in options || 'node' in options
 }
 
 const DEFAULT_RULE = 'limits'
@@ -119,10 +126,30 @@ class UnavailableError extends Error {
   }
 }
 
+/** The rule that a store needs. It is valid YAML and JavaScript. */
+function ruleText(name: string): string {
+  return `{ name: '${name}', limits: 'unlimited', limits_from_request: true }`
+}
+
+/** @throws Error if a node could not count for the store. */
+function assertStoreRule(store: string, limiter: StoreLimiter, name: string): void {
+  const rules = rulesOf(limiter)
+  if (rules === undefined) return
+  const rule = rules.find((one) => one.name === name)
+  if (rule === undefined) {
+    throw new Error(`${store}: the node has no rule "${name}": add ${ruleText(name)} to its rules`)
+  }
+  if (rule.limitsFromRequest === undefined) {
+    throw new Error(
+      `${store}: the rule "${name}" of the node accepts no limits from a store: add limits_from_request: true to it, or name another rule in the option "rule"`,
+    )
+  }
+}
+
 /** What the stores need of a client: their rule, errors in place of failures, and an order of calls. */
 export class StoreClient {
   readonly rule: string
-  readonly #source: SharedClient | PooledClient
+  readonly #source: { readonly client: StoreLimiter } | PooledClient
   readonly #changes: RuleState['changes']
   readonly #ownCounts: RuleState['ownCounts']
   readonly #claims: RuleState['claims']
@@ -134,10 +161,13 @@ export class StoreClient {
   ) {
     const { rule = DEFAULT_RULE, prefix: _, ...source } = options ?? {}
     this.rule = rule
-    if ('client' in source) {
-      if ('url' in source) throw new Error(`${store}: set either "client" or "url", not both`)
-      assertOptions(store, source, { client: 'set the result of createClient' })
-      this.#source = source
+    if (isShared(source)) {
+      const name = source.node === undefined ? 'client' : 'node'
+      if ('url' in source) throw new Error(`${store}: set either "${name}" or "url", not both`)
+      assertOptions(store, source, { client: undefined, node: undefined })
+      this.#source = { client: limiterOf(store, source) }
+      assertValue(store, name, this.#client, GUARD_OPTIONS[name])
+      assertStoreRule(store, this.#client, rule)
     } else {
       this.#source = new PooledClient(source)
     }
@@ -147,7 +177,7 @@ export class StoreClient {
     this.#claims = claims
   }
 
-  get #client(): SharedClient['client'] {
+  get #client(): StoreLimiter {
     return this.#source.client
   }
 
@@ -177,7 +207,7 @@ export class StoreClient {
     }
     const { code, detail } = answer.failure
     if (code === 'unknown_rule') {
-      const rule = `{ name: ${this.rule}, limits: unlimited, limits_from_request: true }`
+      const rule = ruleText(this.rule)
       warnings.everyMinute(`A store cannot count: add ${rule} to the rules of the nodes.`, rule)
     }
     if (!answer.allowed || !mayFailOpen) throw new UnavailableError(code, detail)

@@ -29,7 +29,10 @@ rules:
 
 const ok = () => new Response('ok')
 
-function setUp(options: Omit<RateLimitOptions, 'client'>, ofClient?: Partial<ClientOptions>) {
+function setUp(
+  options: Omit<RateLimitOptions, 'client' | 'node'>,
+  ofClient?: Partial<ClientOptions>,
+) {
   const { url } = cluster.named('n1')
   const client = createClient({ url, onFailure: 'open', deadlineMs: PATIENCE_MS, ...ofClient })
   const key = randomUUID()

@@ -57,11 +57,7 @@ describe.each(frameworks)('%s', (_framework, register) => {
       { node, all: [{ rule: 'login', cots: 2 }] },
       'all[0]: unknown option "cots"',
     ],
-    [
-      'a node that is not from createNode',
-      { ...valid, node: { check: node.check } },
-      '"node" must be a node',
-    ],
+    ['a promise of a node', { ...valid, node: Promise.resolve(node) }, '"node" must be a node'],
   ])('refuses %s', async (_what, options, message) => {
     await expect(register(options)).rejects.toThrow(message)
   })

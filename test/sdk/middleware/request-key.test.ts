@@ -11,7 +11,7 @@ import { startGuarded } from './every-guard.ts'
 async function keysOf(requests: readonly object[], key?: (request: object) => string | undefined) {
   const { library: node } = buildServers()
   const check = vi.spyOn(node, 'check')
-  const guard = new RateLimitGuard<object>({ node }, { rule: 'per-user', ...(key && { key }) })
+  const guard = new RateLimitGuard<object>(node, { rule: 'per-user', ...(key && { key }) })
   for (const request of requests) await guard.decide(request)
   return check.mock.calls.map(([request]) => 'key' in request && request.key)
 }
@@ -73,13 +73,10 @@ test('a long text that a proxy gives as the address is hashed', async () => {
 })
 
 test('a CORS preflight needs no key', async () => {
-  const guard = new RateLimitGuard<Partial<IncomingMessage>>(
-    { node: buildServers().library },
-    {
-      rule: 'per-user',
-      key: () => undefined,
-    },
-  )
+  const guard = new RateLimitGuard<Partial<IncomingMessage>>(buildServers().library, {
+    rule: 'per-user',
+    key: () => undefined,
+  })
   const headers = { origin: 'https://shop.example', 'access-control-request-method': 'POST' }
   expect(await guard.decide({ method: 'OPTIONS', headers })).toMatchObject({ allowed: true })
   expect(guard.decide({ method: 'GET', headers })).toMatchObject({ status: 400 })
@@ -110,7 +107,7 @@ describe.for(['Express 5', 'Fastify', 'weir/fetch'] as const)('in %s', (guard) =
   })
 
   test('a key that is no id is an error, although the client fails open', async () => {
-    const values = [...NO_IDS, new Date()]
+    const values = [...NO_IDS.filter((value) => !Array.isArray(value)), ['a', 'b'], new Date()]
     expect(await start(values)).toEqual(values.map(() => 500))
   })
 })

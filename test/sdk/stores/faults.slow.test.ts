@@ -4,7 +4,7 @@ import type { Check, NodeAnswer, StepsCheck } from '../../../src/sdk/client/inde
 import { WeirStore } from '../../../src/sdk/stores/express-rate-limit.ts'
 import { WeirThrottlerStorage } from '../../../src/sdk/stores/nestjs-throttler.ts'
 import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
-import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
+import type { StoreLimiter } from '../../../src/sdk/stores/store-client.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { mainCases } from '../../support/main-cases.ts'
 import { virtualClient } from './virtual-client.ts'
@@ -14,10 +14,7 @@ const RULE = { name: 'limits', limits: 'unlimited', limits_from_request: true }
 
 type Hit = (key: string) => Promise<{ passes: boolean; hits: number }>
 
-const STORES: Record<
-  string,
-  (client: SharedClient['client'], limit: number, windowMs?: number) => Hit
-> = {
+const STORES: Record<string, (client: StoreLimiter, limit: number, windowMs?: number) => Hit> = {
   'express-rate-limit'(client, limit, windowMs = HOUR_MS) {
     const store = new WeirStore({ client })
     store.init({ windowMs, limit })

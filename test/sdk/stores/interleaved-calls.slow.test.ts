@@ -4,7 +4,7 @@ import type { Random } from '../../../cluster/random.ts'
 import { mixedStream } from '../../../sim/engine/seeded-values.ts'
 import type { Check } from '../../../src/sdk/client/index.ts'
 import { RateLimiterWeir } from '../../../src/sdk/stores/rate-limiter-flexible.ts'
-import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
+import type { StoreLimiter } from '../../../src/sdk/stores/store-client.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 import { mainCases } from '../../support/main-cases.ts'
 import { RULES } from './documented-rules.ts'
@@ -14,7 +14,7 @@ const SEEDS = 20
 const PROCESSES = 3
 const CALLS = 30
 
-type Client = SharedClient['client']
+type Client = StoreLimiter
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 

@@ -1,10 +1,10 @@
 import type { RuleAnswer, RuleCheckResult } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { Check, NodeAnswer, StepsCheck } from '../../../src/sdk/client/index.ts'
-import type { SharedClient } from '../../../src/sdk/stores/store-client.ts'
+import type { StoreLimiter } from '../../../src/sdk/stores/store-client.ts'
 import type { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
 /** A client that asks one node of a cluster in virtual time. */
-export function virtualClient(cluster: MemoryCluster, index: number): SharedClient['client'] {
+export function virtualClient(cluster: MemoryCluster, index: number): StoreLimiter {
   const checks = () => cluster.node(index).checks
   return {
     check: async (check: Check | StepsCheck) => answerOf(await checks().check(check)),

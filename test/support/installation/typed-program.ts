@@ -21,6 +21,7 @@ export function typedProgram(isLinked = false): string {
 import Fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import express from 'express'
 import { createClient } from 'weir/client'
+import { rateLimit as limitFetch } from 'weir/fetch'
 import { rateLimit } from 'weir/fastify'
 import { rateLimit as limitExpress } from 'weir/express'
 ${TYPED_RULES}
@@ -37,6 +38,18 @@ export async function main(): Promise<void> {
   if (answer.failure === undefined) console.log(answer.remaining)
   const { statusCode } = await node.app.inject('/livez')
   console.log(statusCode)
+
+  const typed = await createNode({ rules: [{ name: 'api', limits: [{ rate: '5/m' }] }] })
+  express().use(limitExpress({ node: typed, rule: 'api', key: (request) => request.get('x-key') }))
+  await app.register(rateLimit, { node: typed, rule: 'api', key: (request) => request.ip })
+  await app.register(rateLimit<typeof typed>, { node: typed, all: [{ rule: 'api' }] })
+  limitFetch({ node: typed, rule: 'api' })
+  // @ts-expect-error
+  limitExpress({ node: typed, all: [{ rule: 'apii' }] })
+  // @ts-expect-error
+  await app.register(rateLimit<typeof typed>, { node: typed, rule: 'apii' })
+  // @ts-expect-error
+  limitFetch({ node: typed, rule: 'apii' })
 }
 `
 }

@@ -1,5 +1,4 @@
 import type { Check } from '../../client/client.ts'
-import type { Source } from '../limiter-adapter.ts'
 import { Warnings } from '../warnings.ts'
 
 /** What all limits of an app share that use the same client or node. */
@@ -8,8 +7,7 @@ export class LimiterState {
   readonly warnings = new Warnings()
   readonly settlements = new PendingSettlements()
 
-  static of(source: Source): LimiterState {
-    const limiter = source.client ?? source.node
+  static of(limiter: object): LimiterState {
     const state = states.get(limiter) ?? new LimiterState()
     states.set(limiter, state)
     return state

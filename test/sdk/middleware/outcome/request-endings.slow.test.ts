@@ -2,7 +2,6 @@ import { PassThrough } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { LoadReport } from '../../../../src/control/adaptive/controller/load-totals.ts'
-import type { Client } from '../../../../src/sdk/client/client.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
 import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
 import { mainCases } from '../../../support/main-cases.ts'
@@ -43,7 +42,7 @@ const cases = SERVERS.flatMap((server) => sources.map((source) => [server, sourc
 
 async function startWithNode([server, source]: (typeof cases)[number], options: object) {
   const node = await nodes.create({ rules: RULES })
-  const limiter = source === 'node' ? node : openClient(await node.listen('127.0.0.1:0'))
+  const limiter = source === 'node' ? node.client : openClient(await node.listen('127.0.0.1:0'))
   const app = await startApp(server, { [source]: limiter, ...options })
   const ask = async (rule: string) => node.check({ rule, key: 'ann', cost: 0 })
   const taken = async (rule: string) => {
@@ -51,7 +50,7 @@ async function startWithNode([server, source]: (typeof cases)[number], options: 
     return answer.type === 'answer' ? answer.limit - answer.remaining : answer.detail
   }
   const refund = async () => {
-    await ('refund' in limiter ? limiter.refund(JOB) : limiter.adjust('refund', JOB))
+    await limiter.refund(JOB)
   }
   return { ...app, node, limiter, ask, taken, refund }
 }
@@ -170,7 +169,7 @@ describe.for(cases)('%s with a %s: refunds of the app', ([server, source]) => {
 
   test('a handler returns a permit that the app has taken with a check', async () => {
     const app = await start()
-    await (app.limiter as Pick<Client, 'check'>).check(JOB)
+    await app.limiter.check(JOB)
     const call = await app.begin()
     await app.refund()
     call.respond(200)
@@ -190,7 +189,7 @@ describe.for(cases)('%s with a %s: waiting, adapt and costs', ([server, source])
       await impatient.arrived
       await impatient.leave()
       // A sidecar learns it a moment later, and would give it the next permit until then.
-      await (app.limiter as Pick<Client, 'check'>).check({ rule: 'login', key: 'bob' })
+      await app.limiter.check({ rule: 'login', key: 'bob' })
       first.respond(200)
       expect(await app.status()).toBe(200)
       expect(app.handled.length).toBe(2)
