@@ -49,6 +49,7 @@ async function run(command: readonly string[], kind: string, url: string, more =
     NODE_USE_ENV_PROXY: '1',
     NODE_EXTRA_CA_CERTS: caFile,
     DENO_CERT: caFile,
+    DENO_NO_UPDATE_CHECK: '1',
     ...more,
   })
   return { output: output.trim(), asked }
