@@ -1,3 +1,5 @@
+// biome-ignore-all lint/nursery/noMisusedPromises: Fastify awaits a plugin that returns a promise.
+
 import Fastify, { type FastifyInstance } from 'fastify'
 import { expect, test, vi } from 'vitest'
 import { rateLimit } from '../../../src/sdk/middleware/fastify.ts'
