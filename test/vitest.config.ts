@@ -35,6 +35,7 @@ const PATIENT = [
   'live-page-quotas',
   'managed-limits',
   'missing-node',
+  'nextjs-node',
   'npm-search',
   'npm-test',
   'ordinary-events',

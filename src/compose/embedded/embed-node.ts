@@ -5,6 +5,7 @@ import { addToRegistry } from '../../telemetry/metrics/add-to-registry.ts'
 import { LifeCycle } from '../life-cycle/life-cycle.ts'
 import { StartWait } from '../life-cycle/start-wait.ts'
 import type { NodeOptions } from '../node-options.ts'
+import type { NodeRuns } from '../node-runs.ts'
 import type { NodeSettings } from '../node-settings.ts'
 import { clientAddresses, type NodeConfiguration } from '../options/node-configuration.ts'
 import { toWeirNode } from '../to-weir-node.ts'
@@ -16,8 +17,11 @@ import { isWorker } from './siblings.ts'
 import { SLOTS_MAX } from './slots.ts'
 import { Worker } from './worker.ts'
 
-/** Runs the life cycle of a node in an application. See `createNode`. */
-export async function embedNode(given: NodeOptions): Promise<WeirNode> {
+/** Runs the life cycle of a node in an application. See `createNode`. `onRuns` is called before it joins. */
+export async function embedNode(
+  given: NodeOptions,
+  onRuns?: (runs: NodeRuns) => void,
+): Promise<WeirNode> {
   const startMs = performance.now()
   const configuration = readOptions(given, isWorker())
   const { options: shared, isGiven } = configuration
@@ -51,6 +55,7 @@ export async function embedNode(given: NodeOptions): Promise<WeirNode> {
         assertDataDirChosen(configuration, runs.current.runtime.status.book)
         registration = given.registry && addToRegistry(given.registry, () => runs.current.metrics)
         node = Object.assign(toWeirNode(runs, given), { close })
+        onRuns?.(runs)
         await given.beforeJoin?.(node)
       },
       onSearch: (runs) => worker?.connect(runs, log),

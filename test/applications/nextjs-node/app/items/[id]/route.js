@@ -1,0 +1,3 @@
+import { node } from '../../../weir.js'
+
+export const GET = async () => Response.json(await node.check({ rule: 'api', key: 'carol' }))

@@ -1,0 +1,4 @@
+export async function register() {
+  if (process.env.NEXT_RUNTIME !== 'nodejs') return
+  await import('./hand-over.js')
+}
