@@ -1,4 +1,4 @@
 export async function register() {
-  if (process.env.NEXT_RUNTIME !== 'nodejs') return
-  await import('./hand-over.js')
+  // Webpack also compiles this file for the edge runtime, and drops the import only in this form.
+  if (process.env.NEXT_RUNTIME === 'nodejs') await import('./hand-over.js')
 }
