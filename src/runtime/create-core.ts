@@ -73,7 +73,9 @@ export function createCoreNode(
       createCalendar: calendarNamed,
       calendarNames,
       isCongested: (peer) => transport?.isCongested?.(peer) === true,
-      isLookupPending: () => transport?.isLookupPending === true,
+      // A sibling has counts, however busy it is. So the node does not give up its search.
+      isLookupPending: () =>
+        transport?.isLookupPending === true || cluster.hasSiblings?.() === true,
       isSeed: () => transport?.isSeed === true,
       countUnreachedSeeds: transport?.countUnreachedSeeds?.bind(transport),
       listRefusedLinks: transport?.listRefusedLinks?.bind(transport),

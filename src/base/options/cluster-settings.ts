@@ -20,8 +20,8 @@ export interface ClusterSettings {
   readonly listen?: readonly string[]
   /** What is added to the ports of `listen` and `advertise`. The first offset with free ports applies. Default 0. */
   readonly portOffsets?: readonly number[]
-  /** Whether other processes of the application run on this machine. */
-  readonly hasSiblings?: boolean
+  /** Whether processes of the application that were on this machine before this one still run. */
+  readonly hasSiblings?: () => boolean
   /** Addresses that peers use instead of the listen addresses. */
   readonly advertise?: readonly string[]
   /** Ids of the nodes that may be peers. Empty: all nodes with the key. */
@@ -73,6 +73,6 @@ export interface ClusterSettings {
 }
 
 /** Whether other nodes may run, whose counts the node needs before it is ready. */
-export function joinsCluster({ seeds = [], hasSiblings = false }: ClusterSettings): boolean {
-  return seeds.length > 0 || hasSiblings
+export function joinsCluster({ seeds = [], hasSiblings }: ClusterSettings): boolean {
+  return seeds.length > 0 || hasSiblings?.() === true
 }

@@ -48,7 +48,7 @@ export async function embedNode(
       survivesDefects: true,
       settings: { ...settingsOfProgram(given, options), isWorker: worker !== undefined },
       cluster: {
-        hasSiblings: worker?.siblings.exist === true,
+        hasSiblings: () => worker?.siblings.areRunning === true,
         ...((worker !== undefined || !isGiven('peerListen')) && { portOffsets: portOffsets() }),
       },
       async prepare(runs) {

@@ -83,6 +83,11 @@ export class Siblings {
     }
   }
 
+  /** Whether one of those that existed still runs. */
+  get areRunning(): boolean {
+    return this.#visited.size > 0
+  }
+
   /** Lets the node join those of the siblings. Call it when the node has begun to look for others. */
   connect(runs: NodeRuns, log: Logger): void {
     this.#runs = runs

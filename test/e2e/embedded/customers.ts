@@ -5,6 +5,8 @@ import { setTimeout as after } from 'node:timers/promises'
 export const QUOTA = 60
 const SENDERS = 4
 const PAUSE_MS = 40
+/** A connection that PM2 has given to a killed worker is never answered. */
+const TIMEOUT_MS = 10_000
 
 /** The application of the manual, with a quota that a test reaches. */
 export function withSmallQuota(code: string): string {
@@ -52,7 +54,8 @@ export class Customers {
 
   async send(key: string, staysOpen = false): Promise<number | undefined> {
     const port = this.#ports[this.requests++ % this.#ports.length]
-    const options = { host: '127.0.0.1', port, headers: { 'x-api-key': key } }
+    const signal = AbortSignal.timeout(TIMEOUT_MS)
+    const options = { host: '127.0.0.1', port, headers: { 'x-api-key': key }, signal }
     const outcome = await new Promise<number | Error | undefined>((resolve) => {
       get({ ...options, agent: staysOpen && this.#agent }, (response) => {
         response.resume().on('end', () => resolve(response.statusCode))

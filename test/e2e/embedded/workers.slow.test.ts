@@ -1,7 +1,9 @@
 import cluster, { type Worker } from 'node:cluster'
 import { once } from 'node:events'
+import { setTimeout as after } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { type ClusterStatus, createNode, type NodeOptions } from '../../../src/index.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
 import { stopProcess } from '../../support/processes/real-node.ts'
@@ -85,6 +87,18 @@ test('after a reload, other machines and operators still reach a worker at the f
   })
   await expect.poll(() => membersAt(second)).toEqual(['remote', second.name].sort())
   await expect.poll(async () => (await fetch(`http://${admin}/readyz`)).ok).toBe(true)
+})
+
+test('a worker waits for the counts of a sibling that is busy', async () => {
+  const first = await fork()
+  await take(first, 7)
+  first.process.kill('SIGSTOP')
+  const starting = fork()
+  // Without a link, a node continues alone after `JOIN_TIMEOUT_MS`.
+  const early = await Promise.race([starting, after(2 * JOIN_TIMEOUT_MS)])
+  first.process.kill('SIGCONT')
+  expect(early).toBeUndefined()
+  expect(await take(await starting, 0)).toBe(93)
 })
 
 test('a dead seed delays only the first start of an application', async () => {
