@@ -1,10 +1,13 @@
 // An application on a machine of the cluster. It prints the replies to its requests as JSON.
 //
-//   client.mjs list        reads a list of requests from its input, and sends one after the other
-//   client.mjs load R MS   repeats the request R at this interval until its input closes
+//   client.mjs list      reads a list of requests from its input, and sends one after the other
+//   client.mjs load MS   reads such a list from the first line, and repeats it until its input closes.
+//                        It sends a request every MS milliseconds
 
+import { once } from 'node:events'
 import { Agent, request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
+import { createInterface } from 'node:readline'
 import { json, text } from 'node:stream/consumers'
 
 /** Never repeats a request. The status of one that fails is 0. */
@@ -19,23 +22,30 @@ async function send({ url, body, ...options }, agent = false) {
         .on('error', reject)
         .end(body)
     })
-    return { status: response.statusCode, body: await text(response), sentMs }
+    const { statusCode: status, headers } = response
+    return { status, rateLimit: headers.ratelimit, body: await text(response), sentMs }
   } catch (error) {
     return { status: 0, body: error.message, sentMs }
   }
 }
 
-const [command, repeated, intervalMs] = process.argv.slice(2)
+const [command, intervalMs] = process.argv.slice(2)
 const replies = []
 if (command === 'list') {
   for (const request of await json(process.stdin)) replies.push(await send(request))
 } else {
+  const input = createInterface(process.stdin)
+  const closed = once(input, 'close')
+  const requests = JSON.parse((await once(input, 'line'))[0])
   // Every second request opens a new connection.
   const kept = new Agent({ keepAlive: true })
-  const next = () => replies.push(send(JSON.parse(repeated), replies.length % 2 === 0 && kept))
+  const next = () => {
+    const turn = replies.length
+    replies.push(send(requests[turn % requests.length], turn % 2 === 0 && kept))
+  }
   const timer = setInterval(next, Number(intervalMs))
   console.error('started')
-  await text(process.stdin)
+  await closed
   clearInterval(timer)
 }
 console.log(JSON.stringify(await Promise.all(replies)))

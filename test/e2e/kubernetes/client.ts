@@ -16,6 +16,8 @@ export interface Request extends RequestOptions {
 export interface Reply {
   /** 0 if there was no reply. */
   readonly status: number
+  /** The field `RateLimit`. */
+  readonly rateLimit?: string
   readonly body: string
   /** Unix time. */
   readonly sentMs: number
@@ -35,21 +37,16 @@ export async function send(from: Machine, requests: readonly Request[]): Promise
   return JSON.parse(await run(command, JSON.stringify(requests)))
 }
 
-/** Repeats a request while `action` runs, and returns the replies. */
+/** Repeats a request, or a list of them, while `action` runs. Returns the replies in the order of the requests. */
 export async function underLoad(
   from: Machine,
-  request: Request,
+  requests: Request | readonly Request[],
   action: () => Promise<unknown>,
   intervalMs = 50,
 ): Promise<Reply[]> {
-  const words = from.command(
-    process.execPath,
-    CLIENT,
-    'load',
-    JSON.stringify(request),
-    `${intervalMs}`,
-  )
+  const words = from.command(process.execPath, CLIENT, 'load', `${intervalMs}`)
   const client = spawn(words[0] ?? '', words.slice(1))
+  client.stdin.write(`${JSON.stringify([requests].flat())}\n`)
   try {
     await once(client.stderr, 'data')
     await action()

@@ -19,16 +19,34 @@ export async function startWithWeir(cluster: Cluster): Promise<void> {
 /** Builds `shop:local` or `api:local` from this Node, this package and a script. Returns its archive. */
 export async function buildApplicationImage(folder: string, name: 'api' | 'shop'): Promise<string> {
   const work = mkdtempSync(join(folder, 'image-'))
-  const libraries = (await run(['ldd', process.execPath])).match(/\/\S+/g) ?? []
-  for (const file of [process.execPath, ...libraries]) {
-    cpSync(file, join(work, 'files', file), { dereference: true })
-  }
+  await copyNode(work)
   for (const path of ['package.json', 'dist/bin']) {
     cpSync(join(repository, path), join(work, 'files/node_modules/weir', path), { recursive: true })
   }
   const script = { api: 'api.mjs', shop: 'shop.mjs' }[name]
   cpSync(join(import.meta.dirname, script), join(work, 'files', script))
   return packImage(work, `${name}:local`, { Entrypoint: [process.execPath, `/${script}`] })
+}
+
+/** Builds `api:local` from this Node and a project with `app.mjs` and its packages. Returns its archive. */
+export async function buildProjectImage(folder: string, project: string): Promise<string> {
+  const work = mkdtempSync(join(folder, 'image-'))
+  await copyNode(work)
+  cpSync(project, join(work, 'files/app'), { recursive: true, verbatimSymlinks: true })
+  return packImage(work, 'api:local', {
+    Entrypoint: [process.execPath, 'app.mjs'],
+    WorkingDir: '/app',
+    Env: ['NODE_ENV=production'],
+    User: '1000:1000',
+  })
+}
+
+async function copyNode(work: string): Promise<void> {
+  const libraries = (await run(['ldd', process.execPath])).match(/\/\S+/g) ?? []
+  // The cache leads to libraries outside of the standard folders.
+  for (const file of [process.execPath, ...libraries, '/etc/ld.so.cache']) {
+    cpSync(file, join(work, 'files', file), { dereference: true })
+  }
 }
 
 /** Builds `weir:local` by the steps of the Dockerfile, without Docker. Returns its archive. */
@@ -53,7 +71,7 @@ async function buildWeirImage(folder: string): Promise<string> {
 }
 
 /** Builds an image that only waits. Each pod has one such container. Returns its archive. */
-function buildPauseImage(folder: string): Promise<string> {
+export function buildPauseImage(folder: string): Promise<string> {
   const work = mkdtempSync(join(folder, 'image-'))
   mkdirSync(join(work, 'files'))
   cpSync(pathOf('catatonit'), join(work, 'files/pause'), { dereference: true })

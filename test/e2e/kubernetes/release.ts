@@ -50,7 +50,7 @@ export function pidOfNode(pod: string): number {
 
 let namespaces = 0
 
-/** The release `weir` in a namespace of one test, with Pod Security "restricted". */
+/** The release `weir` in a namespace of one test. */
 export class Release {
   readonly namespace = `test-${++namespaces}`
   readonly #cluster: Cluster
@@ -59,13 +59,23 @@ export class Release {
     this.#cluster = cluster
   }
 
-  /** Creates the namespace, and the Secret of the nodes. Its pods end with the test. */
-  static async prepare(cluster: Cluster, { onTestFinished }: TestContext): Promise<Release> {
+  /** Creates only the namespace, by default without Pod Security. Its pods end with the test. */
+  static async empty(
+    cluster: Cluster,
+    { onTestFinished }: TestContext,
+    labels: Readonly<Record<string, string>> = {},
+  ): Promise<Release> {
     const release = new Release(cluster)
-    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
     const metadata = { name: release.namespace, labels }
     await release.apply(JSON.stringify({ kind: 'Namespace', apiVersion: 'v1', metadata }))
     onTestFinished(({ task }) => release.#remove(task.result?.state === 'fail'))
+    return release
+  }
+
+  /** Creates the namespace with Pod Security "restricted", and the Secret of the nodes. */
+  static async prepare(cluster: Cluster, context: TestContext): Promise<Release> {
+    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
+    const release = await Release.empty(cluster, context, labels)
     const data = [
       `--from-file=${join(cluster.folder, 'secret.key')}`,
       `--from-literal=data.token=${TOKEN}`,
@@ -202,6 +212,7 @@ export class Release {
       const logs = ['app=weir', 'weir=weir', 'weir-backups'].map((selector) => {
         return ['logs', `--selector=${selector}`, '--container=weir', '--prefix', '--tail=8']
       })
+      logs.push(['logs', '--selector=app=api', '--prefix', '--tail=8'])
       const warnings = ['events', '--types=Warning']
       for (const words of [['get', 'pods', '--output=wide'], warnings, ...logs]) {
         console.error((await attempt(this.command('kubectl', ...words))).stdout)
