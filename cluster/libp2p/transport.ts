@@ -112,6 +112,8 @@ export interface Libp2pTransport extends Transport, Discovery {
   adopt(socket: Socket): void
   /** Whether the node was started with seeds, and one may lead to another node. */
   readonly hasOtherSeed: boolean
+  /** See `Seeds.hasSilentAddress`. */
+  readonly hasSilentSeed: boolean
   /** Whether a node that has started is among the refused links. */
   readonly isRefusedByStartedNode: boolean
   /**
@@ -418,6 +420,10 @@ class Libp2pAdapter implements Libp2pTransport {
 
   get isSeed(): boolean {
     return this.#seeds.includeSelf
+  }
+
+  get hasSilentSeed(): boolean {
+    return this.#seeds.hasSilentAddress
   }
 
   get hasOtherSeed(): boolean {

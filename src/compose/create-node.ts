@@ -9,6 +9,7 @@ import type { WeirNode } from './weir-node.ts'
 
 /**
  * Starts a node in this process. Resolves when it has the counts of the other nodes, or after `startWaitMs`.
+ * With a quota, it also waits while running nodes refuse it, so that a deployment cannot lose their counts.
  * Call `close` at shutdown, so that it hands its counts over.
  *
  * @throws RulesError if the rules are invalid. Error if an option is not valid, or if an address, the

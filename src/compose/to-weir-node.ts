@@ -3,8 +3,8 @@ import { InProcessClient, type InProcessOptions } from './in-process-client.ts'
 import type { NodeRuns } from './node-runs.ts'
 import type { WeirNode } from './weir-node.ts'
 
-/** The middleware and `weir serve` also use these. They are no part of the public type of a node. */
-export type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedProxy(): void }
+/** The middleware also uses these. They are no part of the public type of a node. */
+type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedProxy(): void }
 
 /** The library: what a program sees of the components of its node. */
 export function toWeirNode(runs: NodeRuns, options?: InProcessOptions): NodeWithBook {

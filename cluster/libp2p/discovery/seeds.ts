@@ -27,6 +27,8 @@ interface Seed {
   readonly ownIps: Set<string>
   /** Those of `ips` at which a member has answered, even if it has ended since. */
   readonly memberIps: Set<string>
+  /** Those of `ips` that have refused the last connection. */
+  readonly refusedIps: Set<string>
   /** Whether a member has ever answered at an address of another node. */
   hasLedToMember: boolean
   /** Whether the peer that the address names has been a member. A linked one is not dialled. */
@@ -91,6 +93,7 @@ export class Seeds {
       peersByIp: new Map(),
       ownIps: new Set(),
       memberIps: new Set(),
+      refusedIps: new Set(),
       hasLedToMember: false,
       namesMember: false,
     }
@@ -114,6 +117,13 @@ export class Seeds {
   /** See `Transport.isSeed`. */
   get includeSelf(): boolean {
     return [...this.#seeds.values()].some((seed) => seed.ips.some((ip) => this.#isOwn(seed, ip)))
+  }
+
+  /** Whether an address has neither a member nor a closed port, so a busy node may run there. */
+  get hasSilentAddress(): boolean {
+    return this.#seeds
+      .values()
+      .some((seed) => unreachedIps(seed).some((ip) => !seed.refusedIps.has(ip)))
   }
 
   /** Whether no seed leads to another node. Also true without seeds. */
@@ -171,11 +181,14 @@ export class Seeds {
         : [...new Set([...resolved, ...seed.ips])].slice(0, MEMBERS_MAX)
       dropOtherIps(seed.ips, seed.peersByIp)
       dropOtherIps(seed.ips, seed.memberIps)
+      dropOtherIps(seed.ips, seed.refusedIps)
     }
     const silent: string[] = []
     for (const ip of shuffled(resolved)) {
       if (signal.aborted) return 'done'
       const outcome = ownIps.has(ip) ? 'self' : await this.#dial(seed, ip, signal)
+      if (outcome === 'refused') seed.refusedIps.add(ip)
+      else seed.refusedIps.delete(ip)
       // A split has ended. The other links may take so long that this answer of the name is outdated.
       if (outcome === 'returned' && canFindMore) return 'poll'
       // A node may run behind a firewall that refuses.

@@ -71,7 +71,8 @@ export class KeyChanges {
     this.#dependencies = dependencies
     this.#hasOtherKeyOnDisk = network.hasForeignFiles
     const hasTemporaryHashes = lacksKey && limitKeys === 'hash'
-    this.#guard = new StartGuard({ driver, transport, start, hasTemporaryHashes })
+    const waitsForSeeds = () => status.waitsForSeeds
+    this.#guard = new StartGuard({ driver, transport, start, hasTemporaryHashes, waitsForSeeds })
     this.#choice = new HashChoice(driver.core, keyring, sinceMs)
     const mayStore = snapshotFile !== undefined && limitKeys !== 'hash'
     this.#file = mayStore ? new UnjoinedUsage(snapshotFile, hashSecrets) : undefined

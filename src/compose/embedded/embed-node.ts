@@ -13,7 +13,7 @@ import type { WeirNode } from '../weir-node.ts'
 import { openLog } from './application-log.ts'
 import { assertDataDirChosen, warnIfAlone } from './production.ts'
 import { PROPERTY_WORDING, readOptions } from './read-options.ts'
-import { isWorker } from './siblings.ts'
+import { isWorker, Siblings } from './siblings.ts'
 import { SLOTS_MAX } from './slots.ts'
 import { Worker } from './worker.ts'
 
@@ -25,9 +25,11 @@ export async function embedNode(
   const startMs = performance.now()
   const configuration = readOptions(given, isWorker())
   const { options: shared, isGiven } = configuration
-  const worker = isWorker() && shared.peerListen.length > 0 ? await Worker.open(shared) : undefined
-  const options = worker?.options ?? shared
-  const startWait = new StartWait(options.startWaitMs, startMs)
+  const joinsSiblings = isWorker() && shared.peerListen.length > 0
+  const worker = joinsSiblings
+    ? new Worker(shared, await Siblings.find(shared.clusterName))
+    : undefined
+  const startWait = new StartWait(shared.startWaitMs, startMs)
   // PM2 gives a new process three seconds. So a dead seed delays only the first start of an application.
   void worker?.siblings.started.promise.then(() => startWait.skip())
   let lifeCycle: LifeCycle | undefined
@@ -39,6 +41,7 @@ export async function embedNode(
     worker?.close()
   }
   try {
+    const options = (await worker?.claimOptions()) ?? shared
     const log = openLog(given.log, options)
     let node: WeirNode | undefined
     lifeCycle = new LifeCycle(options, {
@@ -89,13 +92,14 @@ async function waitForStart(lifeCycle: LifeCycle, status: Status, log: Logger): 
   const isLockedOut = () => status.startGuard?.isHeld === true && status.startGuard.isLockedOut
   const mayStart = () => status.hasStarted && lifeCycle.hasSearchedPeers()
   await lifeCycle.until(() => mayStart() || (lifeCycle.hasSearchedPeers() && isLockedOut()))
-  if (!mayStart()) {
+  if (!mayStart() && !lifeCycle.isStopping) {
     log.error(
       { event: 'start_problem', cause: 'refused' },
       'the application waits, because running nodes refuse this one, and replacing them would lose their quotas: give all nodes the same secret and cluster name, or stop the others',
     )
     await lifeCycle.until(mayStart)
   }
+  if (lifeCycle.isStopping) throw new Error('createNode: the node was closed during its start')
   if (status.readiness().ready) return
   const problems = status.joinProblems.current.map(({ detail }) => detail)
   log.warn(

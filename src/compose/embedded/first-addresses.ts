@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
+import type { Logger } from 'pino'
 import { parsePeerListenAddress } from '../../../cluster/libp2p/discovery/peer-address.ts'
+import { hasCode } from '../../base/data-file.ts'
 import { prepareAddress } from '../../protocols/server/listen-address.ts'
 import type { NodeRuns } from '../node-runs.ts'
 import { SIBLINGS_INTERVAL_MS } from './siblings.ts'
@@ -11,11 +13,13 @@ import { SIBLINGS_INTERVAL_MS } from './siblings.ts'
  */
 export class FirstAddresses {
   readonly #runs: NodeRuns
+  readonly #log: Logger
   readonly #servers: Server[] = []
   #isClosed = false
 
-  constructor(runs: NodeRuns) {
+  constructor(runs: NodeRuns, log: Logger) {
     this.#runs = runs
+    this.#log = log
   }
 
   /** `peerListen`: the addresses before the offset of this worker. */
@@ -27,18 +31,25 @@ export class FirstAddresses {
         this.#runs.current.transport?.adopt(socket),
       )
       this.#servers.push(server.on('error', () => undefined).unref())
-      void this.#keepTrying(() =>
-        once(server.listen({ host, port, ipv6Only: true, exclusive: true }), 'listening'),
-      )
+      const listen = () =>
+        once(server.listen({ host, port, ipv6Only: true, exclusive: true }), 'listening')
+      // The node listens at the same host, so only a family of addresses can be missing.
+      void this.#keepTrying(listen, () => undefined)
     }
   }
 
   /** Resolves after the first attempt. */
   listenAdmin(address: string): Promise<void> {
-    return this.#keepTrying(async () => {
+    const listen = async () => {
       await prepareAddress(address)
       if (!this.#isClosed) await this.#runs.listen('listenAdmin', address)
-    })
+    }
+    const report = (err: unknown) =>
+      this.#log.error(
+        { event: 'start_problem', cause: 'files', err },
+        `admin: ${address} cannot be used`,
+      )
+    return this.#keepTrying(listen, report)
   }
 
   close(): void {
@@ -46,10 +57,15 @@ export class FirstAddresses {
     for (const server of this.#servers) server.close()
   }
 
-  async #keepTrying(listen: () => Promise<unknown>): Promise<void> {
+  async #keepTrying(
+    listen: () => Promise<unknown>,
+    onError: (error: unknown) => void,
+  ): Promise<void> {
     if (this.#isClosed) return
-    await listen().catch(() => {
-      setTimeout(() => void this.#keepTrying(listen), SIBLINGS_INTERVAL_MS).unref()
+    await listen().catch((error: unknown) => {
+      if (this.#isClosed) return
+      if (!hasCode(error, ['EADDRINUSE'])) return onError(error)
+      setTimeout(() => void this.#keepTrying(listen, onError), SIBLINGS_INTERVAL_MS).unref()
     })
   }
 }

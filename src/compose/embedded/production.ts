@@ -29,7 +29,7 @@ export function warnIfAlone(
   log: Logger,
 ): void {
   if (!isProduction() || cluster === false || options.mode === 'off') return
-  const isOneMachine = isWorker && cluster !== undefined && !('seeds' in cluster)
+  const isOneMachine = isWorker && cluster && !('seeds' in cluster)
   if (isOneMachine || options.seeds.length > 0 || isGiven('peerListen')) return
   const [who, choice] = isWorker
     ? ['only the workers of this machine count together', 'cluster: {}']

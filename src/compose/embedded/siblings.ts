@@ -1,5 +1,5 @@
 import cluster from 'node:cluster'
-import { readlink } from 'node:fs/promises'
+import { statSync } from 'node:fs'
 import type { Server, Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import type { Logger } from 'pino'
@@ -23,6 +23,10 @@ export function isWorker(): boolean {
   return cluster.isWorker || process.argv[1]?.endsWith('ProcessContainerFork.js') === true
 }
 
+function pidNamespace(): number | undefined {
+  return statSync('/proc/self/ns/pid', { throwIfNoEntry: false })?.ino
+}
+
 /** The other workers of this application on this machine. They find each other without seeds. */
 export class Siblings {
   /** The number of this process, from 0. No sibling has the same. */
@@ -31,7 +35,8 @@ export class Siblings {
   readonly exist: boolean
   /** Resolves when one is found whose application has started. */
   readonly started = Promise.withResolvers<void>()
-  readonly #group: string
+  /** Equal in all siblings, and in no other process. */
+  readonly group: string
   readonly #server: Server
   readonly #visitors: Set<Socket>
   readonly #visited = new Map<Socket, Greeting | undefined>()
@@ -39,22 +44,28 @@ export class Siblings {
   #log: Logger | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** `preferred`: the numbers to try first. */
-  static async find(clusterName: string, preferred: readonly number[]): Promise<Siblings> {
+  /** The order of the calls tells the nodes of a process apart, so nothing is awaited before it is noted. */
+  static async find(clusterName: string): Promise<Siblings> {
     // One PM2 starts many applications. Containers can share a network, and have equal process ids.
     const program = process.env.pm_id === undefined ? process.argv[1] : process.env.name
-    const container = await readlink('/proc/self/ns/pid').catch(() => '')
     const groupOf = (order: number) =>
-      JSON.stringify([container, process.ppid, program, clusterName, order])
+      JSON.stringify([pidNamespace(), process.ppid, program, clusterName, order])
     let order = 0
     while (openGroups.has(groupOf(order))) order++
     const group = groupOf(order)
     openGroups.add(group)
+    return Siblings.#join(group).catch((error: unknown) => {
+      openGroups.delete(group)
+      throw error
+    })
+  }
+
+  static async #join(group: string): Promise<Siblings> {
     const slots = new Slots(group)
     const visitors = new Set<Socket>()
     let siblings: Siblings | undefined
     // Each process takes its slot before it looks for others, so two of them cannot miss each other.
-    const slot = await slots.claim(preferred, (socket) => {
+    const slot = await slots.claim([], (socket) => {
       visitors.add(socket.unref())
       socket.on('error', () => undefined).on('close', () => visitors.delete(socket))
       if (siblings !== undefined) siblings.#greet(socket)
@@ -71,7 +82,7 @@ export class Siblings {
   ) {
     this.index = slot.index
     this.exist = visited.length > 0
-    this.#group = group
+    this.group = group
     this.#server = slot.server
     this.#visitors = visitors
     for (const socket of visited) {
@@ -102,7 +113,7 @@ export class Siblings {
     clearInterval(this.#timer)
     this.#server.close()
     for (const socket of [...this.#visitors, ...this.#visited.keys()]) socket.destroy()
-    openGroups.delete(this.#group)
+    openGroups.delete(this.group)
   }
 
   #greet(socket: Socket): void {

@@ -73,6 +73,10 @@ export class LifeCycle {
     }
   }
 
+  get isStopping(): boolean {
+    return this.#isStopping
+  }
+
   /** Reads the rules and the credentials again. Logs errors. */
   reloadFiles(): void {
     void this.#watcher?.reload()

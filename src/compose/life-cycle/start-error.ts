@@ -11,7 +11,7 @@ export async function withOptionName<Result>(
   try {
     return await listening
   } catch (error) {
-    throw isProgrammingError(error) ? error : new Error(option, { cause: error })
+    throw isProgrammingError(error) ? error : new Error(`${option}: ${errorChainText(error)}`)
   }
 }
 

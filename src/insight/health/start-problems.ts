@@ -61,7 +61,7 @@ export class StartProblems {
     }
     if (status.startGuard?.isLockedOut) {
       const detail =
-        'running nodes refuse it: give all nodes the same secret file, clusterName and allowPeers'
+        'running nodes refuse it: give all nodes the same cluster key, clusterName and allowPeers'
       return { cause: 'refused', detail }
     }
     if (joinProblems.hasFoundMember) return undefined

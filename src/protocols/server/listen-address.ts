@@ -146,9 +146,8 @@ async function removeStaleSocket(path: string): Promise<void> {
     )
   }
   if (await isListening(path)) {
-    throw new Error(
-      `listen address unix:${path}: another process listens on this socket; stop it or choose another path`,
-    )
+    const message = `listen address unix:${path}: another process listens on this socket; stop it or choose another path`
+    throw Object.assign(new Error(message), { code: 'EADDRINUSE' })
   }
   await unlink(path).catch(ignoreMissingFile)
 }

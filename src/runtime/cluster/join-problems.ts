@@ -37,7 +37,7 @@ export function explainFault(fault: Libp2pFault): ExplainedFault | undefined {
       if (!HANDSHAKE_ERRORS.has(reason)) {
         return { address, detail: `${address} cannot be reached (${reason})` }
       }
-      const detail = `the handshake with ${address} failed: it has another secret, or this is not its port for nodes (peerListen). Give all nodes the same secret file, and change its key only with "weir keyring"`
+      const detail = `the handshake with ${address} failed: it has another secret, or this is not its port for nodes (peerListen). Give all nodes the same cluster key, and change it only with "weir keyring"`
       return { event: 'handshake_failed', address, detail }
     }
     case 'lookup-late': {

@@ -176,13 +176,16 @@ async function openTransport(
       own === undefined ? text : text.replace(/(?<=[:/])0+$/, `${parsePeerAddress(own).port}`)
     return { transport, endpoint: { privateKey, listen: listen.map(withPort), announce } }
   }
-  if (former !== undefined) return open(former)
   const { listen = ['127.0.0.1:0'], advertise = [], portOffsets = [0] } = cluster
-  let taken: unknown
-  for (const offset of portOffsets) {
+  const choices = portOffsets.map((offset) => {
     const shift = (address: string) => offsetPeerAddress(address, offset)
+    return { listen: listen.map(shift), announce: advertise.map(shift) }
+  })
+  let taken: unknown
+  // A sibling may have taken the former port meanwhile.
+  for (const addresses of former ? [former, ...choices] : choices) {
     try {
-      return await open({ listen: listen.map(shift), announce: advertise.map(shift) })
+      return await open(addresses)
     } catch (error) {
       if (!hasCode(error, ['EADDRINUSE'])) throw error
       taken ??= error

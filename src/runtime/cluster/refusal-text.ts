@@ -35,6 +35,6 @@ export function reportRefusal({
 }
 
 export function reportRefusedLink(address: string): RefusalReport {
-  const detail = `the node at ${address} answers, but no link opens: unless it is starting or overloaded, give all nodes the same secret file, clusterName and allowPeers, and each its own identity.key`
+  const detail = `the node at ${address} answers, but no link opens: unless it is starting or overloaded, give all nodes the same cluster key, clusterName and allowPeers, and each its own identity.key`
   return { node: address, reason: 'link', detail }
 }

@@ -17,7 +17,9 @@ const LACKS_KEY =
 
 interface StartGuardDependencies {
   readonly driver: Driver
-  readonly transport: { readonly isRefusedByStartedNode: boolean }
+  readonly transport: { readonly isRefusedByStartedNode: boolean; readonly hasSilentSeed: boolean }
+  /** See `Status.waitsForSeeds`. */
+  readonly waitsForSeeds: () => boolean
   /** This class keeps it up to date. */
   readonly start: NodeStart
   /** Whether the node stores limits under hashes that it cannot keep. */
@@ -46,7 +48,8 @@ export class StartGuard {
 
   /** Whether the node must not start, however long applications have waited. */
   get isHeld(): boolean {
-    return (this.isLockedOut || this.#isSearching) && hasQuota(this.#dependencies.driver.book)
+    const mayBeRefused = this.isLockedOut || this.#isSearching || this.#awaitsSilentSeed
+    return mayBeRefused && hasQuota(this.#dependencies.driver.book)
   }
 
   /** Whether the node is new, and running nodes refuse it. */
@@ -104,6 +107,13 @@ export class StartGuard {
     const nowMs = performance.now()
     const isEarly = nowMs - (this.#searchStartMs ?? nowMs) < searchMs
     return isEarly && !this.#hasStartedPeer && seedContact.mayHideNodes
+  }
+
+  /** The running nodes may be too busy to refuse this one, while it has found other new ones. */
+  get #awaitsSilentSeed(): boolean {
+    const { transport, waitsForSeeds } = this.#dependencies
+    if (this.hasStarted || this.#hasStartedPeer || !waitsForSeeds()) return false
+    return this.#replica.seedContact.mayHideNodes && transport.hasSilentSeed
   }
 
   get #hasStartedPeer(): boolean {

@@ -81,6 +81,12 @@ export class Status {
     return { ready, state: ready ? 'active' : 'joining' }
   }
 
+  /** Whether silent seeds may still delay the start. */
+  get waitsForSeeds(): boolean {
+    const { waitsForSeeds = true, isWaitOver } = this.#dependencies
+    return waitsForSeeds && isWaitOver?.() !== true
+  }
+
   /** Whether the node is ready, or only waits for silent seeds. */
   get isReadyButForSeeds(): boolean {
     const { membership, refusals, isTakingOver } = this.#driver.core.replica

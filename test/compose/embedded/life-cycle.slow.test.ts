@@ -1,7 +1,10 @@
+import { once } from 'node:events'
 import { readdirSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { pino } from 'pino'
 import { Registry } from 'prom-client'
 import { expect, onTestFinished, test } from 'vitest'
+import { SEED_JOIN_TIMEOUT_MS } from '../../../cluster/membership/join-barrier.ts'
 import { createNode, type NodeOptions, type WeirNode } from '../../../src/index.ts'
 import { freePorts } from '../../chaos/free-ports.ts'
 import { folderOfTest } from '../../support/temporary-folder.ts'
@@ -84,6 +87,39 @@ test('with a wrong key and a quota, it waits until the nodes with the counts are
   await starting
 })
 
+test('new nodes with a quota do not let each other start while a seed is busy', async () => {
+  const busy = createServer((socket) => socket.on('error', () => undefined).resume()).listen(
+    0,
+    '127.0.0.1',
+  )
+  onTestFinished(() => void busy.close())
+  await once(busy, 'listening')
+  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
+  const seeds = [`127.0.0.1:${(busy.address() as AddressInfo).port}`, ...addresses]
+  const startWaitMs = SEED_JOIN_TIMEOUT_MS + 2_000
+  const startMs = performance.now()
+  const starting = addresses.map((listen) =>
+    start({
+      rules: quota,
+      startWaitMs,
+      logLevel: 'silent',
+      cluster: { listen, seeds, secret: DIGITS },
+    }),
+  )
+  await Promise.race(starting)
+  expect(performance.now() - startMs).toBeGreaterThanOrEqual(startWaitMs)
+  await Promise.all(starting)
+})
+
+test('a node that is closed during its start makes createNode throw', async () => {
+  const [port] = await freePorts(1)
+  const { lines, log } = recordedLog()
+  const beforeJoin = (node: WeirNode) => void setTimeout(() => void node.close(), 100)
+  const starting = createNode({ rules, log, beforeJoin, cluster: { seeds: `127.0.0.1:${port}` } })
+  await expect(starting).rejects.toThrow('closed during its start')
+  expect(lines.map(({ event }) => event)).not.toContain('joined_alone')
+})
+
 test('dataDir keeps counts through a stop, and belongs to one node', async () => {
   const { folder: dataDir } = folderOfTest()
   const first = await start({ rules: quota, dataDir, cluster: { listen } })
@@ -125,4 +161,7 @@ test('a port that was chosen must be free', async () => {
   const options = { rules, cluster: { listen: `127.0.0.1:${port}` } }
   await start(options)
   await expect(createNode(options)).rejects.toThrow('EADDRINUSE')
+  await expect(createNode({ rules, admin: options.cluster.listen })).rejects.toThrow(
+    /^admin: .*EADDRINUSE/,
+  )
 })

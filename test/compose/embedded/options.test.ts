@@ -37,6 +37,7 @@ test.each<[object, string]>([
   [{ cluster: { secret, secretFile: 'a.key' } }, 'remove one of the two options'],
   [{ cluster: { secret: 'change-me' } }, 'has fewer than 32 characters'],
   [{ cluster: { secret: import.meta.filename } }, 'is a path: give it as secretFile'],
+  [{ cluster: { secret: '/secrets/of/this/application/cluster.key' } }, 'is a path'],
   [{ onFailure: 'close' }, 'must be "open" or "closed"'],
   [{ deadlineMs: 0 }, 'must be a whole number from 1 to 60000'],
   [{ log: {} }, 'log must be a logger with the methods'],

@@ -1,5 +1,6 @@
 import cluster, { type Worker } from 'node:cluster'
 import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
 import { setTimeout as after } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
@@ -61,7 +62,7 @@ test('workers without options form one cluster, but not with those of another ap
 })
 
 test('after a reload and a stop, a worker continues with the most recent folder', async () => {
-  const options = { name: 'host', dataDir: folderOfTest().folder }
+  const options = { dataDir: folderOfTest().folder }
   const first = await fork(options)
   await take(first, 1)
   const second = await fork(options)
@@ -69,8 +70,14 @@ test('after a reload and a stop, a worker continues with the most recent folder'
   await take(second, 6)
   await end(second)
   const third = await fork(options)
-  expect([first.name, second.name, third.name]).toEqual(['host-1', 'host-2', 'host-2'])
   expect(await take(third, 0)).toBe(93)
+})
+
+test('a worker whose dataDir no sibling has uses that folder itself', async () => {
+  const { folder: dataDir } = folderOfTest()
+  await fork({ dataDir: folderOfTest().folder })
+  await fork({ dataDir })
+  expect(readdirSync(dataDir)).toContain('identity.key')
 })
 
 test('after a reload, other machines and operators still reach a worker at the first addresses', async () => {

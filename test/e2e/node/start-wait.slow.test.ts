@@ -300,7 +300,7 @@ describe('a node that cannot join', () => {
 
   test.for([
     ['missing', 'secret', 'own.key'],
-    ['different', 'refused', 'the same secret file'],
+    ['different', 'refused', 'the same cluster key'],
   ] as const)(
     'limits by itself while its secret is %s, and its usage counts when it is corrected',
     async ([fault, cause, detail]) => {
@@ -381,7 +381,7 @@ describe('a node without the right secret', () => {
     const first = `127.0.0.1:${await freePort()}`
     const flags = ['--secret-file', secretFile, '--seeds', `${old},${first}`]
     const sidecar = await launch([...NO_WAIT, ...flags])
-    await expectProblem(sidecar, 'refused', 'the same secret file')
+    await expectProblem(sidecar, 'refused', 'the same cluster key')
     const { peer } = await cluster.launch(
       'n2',
       [],

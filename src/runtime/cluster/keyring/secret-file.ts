@@ -9,6 +9,9 @@ export const SECRET_FILE_BYTES_MAX = 1024 * 1024
 /** As for access tokens. */
 const LINE_LENGTH_MIN = 32
 
+/** Base64 can begin with a slash too, but has no dot or hyphen. */
+const PATH = /^(?:[.~]+\/|\/(?:run|etc|var|mnt)\/|\/[\w/]*[.-][\w/.-]*$)/
+
 type Chunks = AsyncIterable<Buffer>
 
 export interface SecretFile {
@@ -42,7 +45,8 @@ export async function readSecretFile(path: string, content?: Chunks): Promise<Se
  */
 export async function readSecretText(text: string): Promise<SecretFile> {
   const where = 'the cluster key in the option secret'
-  if (existsSync(text)) throw new Error(`${where}: is a path: give it as secretFile`)
+  if (PATH.test(text) || existsSync(text))
+    throw new Error(`${where}: is a path: give it as secretFile`)
   if (!text.includes('\n') && text.length < LINE_LENGTH_MIN) {
     throw new Error(
       `${where}: has fewer than ${LINE_LENGTH_MIN} characters, so it could be guessed: create one with "openssl rand -hex 32"`,
