@@ -5,7 +5,7 @@ export type { ClusterOptions, NodeOptions } from './compose/node-options.ts'
 export type { RequestCheck, WeirNode } from './compose/weir-node.ts'
 export type { Reloaded } from './control/reload/rules-reloader.ts'
 export { RulesError } from './rules/loading/rules-error.ts'
-export type { Limit, Rule, Rules } from './rules/rules-input.ts'
+export type { Limit, Rule as RuleOptions, Rules } from './rules/rules-input.ts'
 export type { Forgotten, Joined, RefusedOrder } from './runtime/cluster/cluster-admin.ts'
 export type {
   ClusterStatus,

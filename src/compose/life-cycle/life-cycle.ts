@@ -173,8 +173,10 @@ export class LifeCycle {
     ])
     if (isClosed) await this.#lock?.release()
     else {
-      const event = { event: 'stop_timeout', afterMs: NODE_CLOSE_TIMEOUT_MS }
-      this.#surroundings.log.error(event, 'the node did not close in time')
+      this.#surroundings.log.error(
+        { event: 'stop_timeout', afterMs: NODE_CLOSE_TIMEOUT_MS },
+        'the node did not close in time',
+      )
     }
     return isClosed
   }

@@ -6,10 +6,10 @@ import { COMMAND } from './product.ts'
 const IMPORT = /\b(?:from|import)\s*\(?\s*["'](\.[^"']+\.m?js)["']/g
 const LEVEL = /\.(trace|debug|info|warn|error|fatal)\(\s*$/
 
-/** Lists each log event with its level and fields, as written in the compiled command. */
+/** Lists each log event with its level and fields, as written in the compiled command and library. */
 export function logEvents(): string[] {
   const lines = new Set<string>()
-  for (const text of modulesFrom(COMMAND)) {
+  for (const text of modulesFrom([COMMAND, join(COMMAND, '../index.js')])) {
     if (!text.includes('event: ')) continue
     const visitor = new Visitor({
       ObjectExpression({ start, properties }) {
@@ -28,10 +28,10 @@ export function logEvents(): string[] {
 }
 
 /**
- * Reads a module and all its imports except packages. Comments can name files that do not exist.
+ * Reads modules and all their imports except packages. Comments can name files that do not exist.
  */
-function modulesFrom(entry: string): Iterable<string> {
-  const texts = new Map([[entry, '']])
+function modulesFrom(entries: readonly string[]): Iterable<string> {
+  const texts = new Map(entries.map((entry) => [entry, '']))
   for (const path of texts.keys()) {
     const text = readFileSync(path, 'utf8')
     texts.set(path, text)

@@ -5,7 +5,7 @@ const RULES = { rules: [{ name: 'r', limits: [{ rate: '5/s' }] }] }
 /** Prints the metrics of a new node. All series with known labels exist from the start. */
 const PROGRAM = `
   import { createNode } from 'weir'
-  const node = await createNode({ rules: ${JSON.stringify(RULES)} })
+  const node = await createNode({ name: 'weir', rules: ${JSON.stringify(RULES)} })
   const { body } = await node.admin.inject('/metrics')
   console.log(body)
   await node.close()`

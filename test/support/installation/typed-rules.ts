@@ -1,6 +1,6 @@
 /** Compiles only if rules in a program are typed. Each comment expects an error in the next line. */
 export const TYPED_RULES = `
-import { type Client, createNode, type NodeOptions, type Rule, type Rules, type WeirNode } from 'weir'
+import { type Client, createNode, type NodeOptions, type RuleOptions, type Rules, type WeirNode } from 'weir'
 
 type Same<A, B> = [A, B] extends [B, A] ? true : false
 type NamesOf<Node> = Node extends { inspect(rule: infer Name, key: string): unknown } ? Name : never
@@ -64,13 +64,13 @@ export async function typedRules(): Promise<void> {
   // @ts-expect-error
   await createNode({ rules: 'rules.yaml', clustre: {} })
   // @ts-expect-error
-  void ([{ name: 'a', mode: 'shadw' }] satisfies Rule[])
+  void ([{ name: 'a', mode: 'shadw' }] satisfies RuleOptions[])
 
   const limits = [{ rate: '1/s', algorithm: 'sliding-window' }, { rate: '9/d' }]
   const list = [{ name: 'a', limits, mode: 'shadow' }, { name: 'b', limits: 'unlimited' }]
   const overrides = [{ rule: 'a', key: 'k', limits }]
   const file = { version: 1, rules: list, overrides }
-  const checked = [{ name: 'a', limits: [{ rate: '1/s' }], mode: 'off' }] as const satisfies Rule[]
+  const checked = [{ name: 'a', limits: [{ rate: '1/s' }], mode: 'off' }] as const satisfies RuleOptions[]
   const checkedFile = { rules: checked, overrides: [{ rule: 'a', key: 'k', limits: 'unlimited' }] } as const satisfies Rules
   hasNames<string>()(await createNode({ rules: list }))
   hasNames<string>()(await createNode({ rules: file }))
@@ -82,7 +82,7 @@ export async function typedRules(): Promise<void> {
   hasNames<'a'>()(await createNode({ rules: { rules: [{ name: 'a', limits }], overrides } }))
   hasNames<'a'>()(await createNode({ rules: checked }))
   hasNames<'a'>()(await createNode({ rules: checkedFile }))
-  const declared: Rule[] = [{ name: 'a', limits: 'unlimited' }]
+  const declared: RuleOptions[] = [{ name: 'a', limits: 'unlimited' }]
   const options: NodeOptions[] = [{ rules: declared }, { rules: list }, { rules: checkedFile }]
   for (const one of options) hasNames<string>()(await createNode(one))
   await node.reload(list)
