@@ -56,10 +56,13 @@ export class Customers {
     const port = this.#ports[this.requests++ % this.#ports.length]
     const signal = AbortSignal.timeout(TIMEOUT_MS)
     const options = { host: '127.0.0.1', port, headers: { 'x-api-key': key }, signal }
-    const outcome = await new Promise<number | Error | undefined>((resolve) => {
-      get({ ...options, agent: staysOpen && this.#agent }, (response) => {
+    const outcome = await new Promise<number | string | undefined>((resolve) => {
+      const request = get({ ...options, agent: staysOpen && this.#agent }, (response) => {
         response.resume().on('end', () => resolve(response.statusCode))
-      }).on('error', resolve)
+      })
+      request.on('error', ({ message }) =>
+        resolve(`${message} on a ${request.reusedSocket ? 'used' : 'new'} connection`),
+      )
     })
     if (outcome === 200) this.admitted.set(key, (this.admitted.get(key) ?? 0) + 1)
     else if (outcome !== 429) this.failures.push(String(outcome))
