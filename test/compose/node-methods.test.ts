@@ -112,8 +112,8 @@ test('`await using` closes a node', async () => {
 })
 
 test('an error of another copy of the package is a WeirRequestError, too', async () => {
-  vi.resetModules()
-  const copy = await import('../../src/sdk/client/request-error.ts')
+  const url = new URL('../../src/sdk/client/request-error.ts?copy', import.meta.url)
+  const copy: { WeirRequestError: typeof WeirRequestError } = await import(url.href)
   expect(copy.WeirRequestError).not.toBe(WeirRequestError)
   const error = new copy.WeirRequestError('invalid_key', 'wrong', 400)
   class Narrower extends WeirRequestError {}

@@ -9,6 +9,7 @@ import { run } from '../../src/cli/program.ts'
 import { loadConfiguration } from '../../src/cli/server/configuration.ts'
 import { translateVariables } from '../../src/cli/server/ratelimit-variables.ts'
 import { startNode } from '../../src/compose/start-node.ts'
+import { createNode } from '../../src/index.ts'
 import { RecordedTerminal } from '../cli/recorded-terminal.ts'
 import { bucketOf, QuotaClient } from '../support/envoy/quotas/quota-client.ts'
 import { RateLimitClient } from '../support/envoy/rate-limit-client.ts'
@@ -80,7 +81,9 @@ describe('a listener beyond loopback', () => {
   test('openAccess neither opens the admin listener nor overrides a token', async () => {
     expect(() => optionsOf({ openAccess: 'true', admin: ':9090' })).toThrow('admin_token_missing')
     expect(() => optionsOf({ openAccess: 'true', dataTokenFile })).toThrow('access_conflict')
-    await expect(create({ openAccess: true, dataTokenFile })).rejects.toThrow('remove one')
+    await expect(createNode({ rules: [], openAccess: true, dataTokenFile })).rejects.toThrow(
+      'remove one',
+    )
   })
 
   test.each(['listen', 'listenRls', 'listenRedis'] as const)(
