@@ -34,8 +34,8 @@ export interface ClusterOptions
   /** A file with the cluster key. The node reads it again when it changes. */
   readonly secretFile?: string | undefined
   /**
-   * Where to accept other nodes. `:4001` means all interfaces. Default: with a seed on another machine, its port on
-   * all interfaces. Otherwise loopback.
+   * Where to accept other nodes. `:4001` means all interfaces. Default: the port of the seeds, on all interfaces
+   * if one is on another machine, and otherwise on loopback.
    */
   readonly listen?: List
 }

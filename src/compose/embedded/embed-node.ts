@@ -1,5 +1,10 @@
 import cluster from 'node:cluster'
 import type { Logger } from 'pino'
+import {
+  isLoopback,
+  parsePeerListenAddress,
+} from '../../../cluster/libp2p/discovery/peer-address.ts'
+import { USUAL_START_MS } from '../../insight/health/start-problems.ts'
 import type { Status } from '../../runtime/status/status.ts'
 import { addToRegistry } from '../../telemetry/metrics/add-to-registry.ts'
 import { LifeCycle } from '../life-cycle/life-cycle.ts'
@@ -12,10 +17,12 @@ import { toWeirNode } from '../to-weir-node.ts'
 import type { WeirNode } from '../weir-node.ts'
 import { openLog } from './application-log.ts'
 import { assertDataDirChosen, warnIfAlone } from './production.ts'
-import { PROPERTY_WORDING, readOptions } from './read-options.ts'
+import { type EmbeddedConfiguration, PROPERTY_WORDING, readOptions } from './read-options.ts'
 import { isWorker, Siblings } from './siblings.ts'
 import { SLOTS_MAX } from './slots.ts'
 import { Worker } from './worker.ts'
+
+const WAITING = 'the application waits until its node has found the others, or startWaitMs is over'
 
 /** Runs the life cycle of a node in an application. See `createNode`. `onRuns` is called before it joins. */
 export async function embedNode(
@@ -24,7 +31,7 @@ export async function embedNode(
 ): Promise<WeirNode> {
   const startMs = performance.now()
   const configuration = readOptions(given, isWorker())
-  const { options: shared, isGiven } = configuration
+  const { options: shared } = configuration
   const joinsSiblings = isWorker() && shared.peerListen.length > 0
   const worker = joinsSiblings
     ? new Worker(shared, await Siblings.find(shared.clusterName))
@@ -52,7 +59,7 @@ export async function embedNode(
       settings: { ...settingsOfProgram(given, options), isWorker: worker !== undefined },
       cluster: {
         hasSiblings: () => worker?.siblings.areRunning === true,
-        ...((worker !== undefined || !isGiven('peerListen')) && { portOffsets: portOffsets() }),
+        portOffsets: portOffsets(configuration, worker !== undefined),
       },
       async prepare(runs) {
         assertDataDirChosen(configuration, runs.current.runtime.status.book)
@@ -75,9 +82,13 @@ export async function embedNode(
   }
 }
 
-/** A process takes the first free port. */
-function portOffsets(): number[] {
-  return Array.from({ length: SLOTS_MAX }, (_, offset) => offset)
+/** What may be added to the port for peers if it is taken. */
+function portOffsets({ options, isGiven }: EmbeddedConfiguration, hasSiblings: boolean): number[] {
+  const following = Array.from({ length: SLOTS_MAX }, (_, offset) => offset)
+  if (isGiven('peerListen')) return hasSiblings ? following : [0]
+  const [address] = options.peerListen.flatMap(parsePeerListenAddress)
+  // No firewall limits the ports on loopback, and the following ones may be those of servers. Port 0 is any.
+  return address !== undefined && isLoopback(address) ? [0, -address.port] : following
 }
 
 function settingsOfProgram(given: NodeOptions, options: NodeConfiguration): Partial<NodeSettings> {
@@ -91,7 +102,9 @@ function settingsOfProgram(given: NodeOptions, options: NodeConfiguration): Part
 async function waitForStart(lifeCycle: LifeCycle, status: Status, log: Logger): Promise<void> {
   const isLockedOut = () => status.startGuard?.isHeld === true && status.startGuard.isLockedOut
   const mayStart = () => status.hasStarted && lifeCycle.hasSearchedPeers()
+  const notice = setTimeout(() => log.warn({ event: 'start_wait' }, WAITING), USUAL_START_MS)
   await lifeCycle.until(() => mayStart() || (lifeCycle.hasSearchedPeers() && isLockedOut()))
+  clearTimeout(notice)
   if (!mayStart() && !lifeCycle.isStopping) {
     log.error(
       { event: 'start_problem', cause: 'refused' },

@@ -16,7 +16,6 @@ import {
   OPTION_NAMES,
   OPTIONS,
   type OptionName,
-  PEER_PORT,
 } from '../options/option-table.ts'
 
 // `createNode` has the options of `weir serve`, and reads them with the same parsers. Only their places and a
@@ -147,7 +146,7 @@ function parse(option: OptionName, value: unknown): unknown {
   }
   const text = plainValue(formatOption(value))
   if (text === '') {
-    const message = `is empty, perhaps because its variable is: give it a value, or ${NONE} if that is intended`
+    const message = `is empty, perhaps because its variable is: give it a value, or write "${NONE}" if that is intended`
     throw new OptionError(message, { code: 'empty_value' })
   }
   // A node in an application needs no listener, and can have several addresses for its peers.
@@ -156,17 +155,12 @@ function parse(option: OptionName, value: unknown): unknown {
   return text.split(',').flatMap((address) => parseText(address.trim()) ?? [])
 }
 
-/** A seed on this machine names the default address of a server, or another node. */
+/** The other processes have the same options, so they look for this one at the port of their seed. */
 function defaultPeerListen(seeds: readonly string[]): string {
-  const hasDefaultPort = seeds
+  const [port = 0] = seeds
     .map(parseSeedAddress)
-    .some(
-      (seed) =>
-        seed.type === 'address' &&
-        seed.address.port === PEER_PORT &&
-        seed.address.peer === undefined,
-    )
-  return peerListenForSeeds(seeds) ?? `127.0.0.1:${hasDefaultPort ? PEER_PORT : 0}`
+    .flatMap((seed) => (seed.type === 'address' && !seed.address.peer ? seed.address.port : []))
+  return peerListenForSeeds(seeds) ?? `127.0.0.1:${port}`
 }
 
 function findMissingKey({ seeds, secret, secretFile }: NodeConfiguration): PrintableError[] {

@@ -5,7 +5,7 @@ import type { Status } from '../../runtime/status/status.ts'
 import type { StartProblem } from '../../telemetry/metrics/start-metrics.ts'
 
 /** A node in a healthy cluster has joined by then, or makes progress. */
-const USUAL_START_MS = 5_000
+export const USUAL_START_MS = 5_000
 const EXAMINE_INTERVAL_MS = 1_000
 
 interface StartProblemsDependencies {

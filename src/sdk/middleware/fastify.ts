@@ -66,6 +66,8 @@ interface Plugin {
  */
 export const rateLimit: Plugin = fastifyPlugin(
   (app, options: RateLimitOptions, done) => {
+    if (typeof done !== 'function')
+      throw new Error('rateLimit is a plugin: write app.register(rateLimit, options)')
     const warnings = new Warnings()
     try {
       closeWithApp(app, options.node)

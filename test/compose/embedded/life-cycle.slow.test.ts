@@ -46,6 +46,15 @@ test.each([
   },
 )
 
+test('nodes with the same seed on loopback find each other there', async () => {
+  const [port] = await freePorts(1)
+  const options = { rules: quota, cluster: { seeds: `127.0.0.1:${port}` } }
+  const [first, second] = await Promise.all([start(options), start(options)])
+  await take(first, 7)
+  await first.close()
+  expect(await take(second, 0)).toMatchObject({ remaining: 93 })
+})
+
 test('with a dead seed, the application starts after the start wait, and its log says why', async () => {
   const [port] = await freePorts(1)
   const { lines, log } = recordedLog()
@@ -54,7 +63,7 @@ test('with a dead seed, the application starts after the start wait, and its log
     rules,
     log,
     startWaitMs: 500,
-    cluster: { seeds: `127.0.0.1:${port}` },
+    cluster: { listen, seeds: `127.0.0.1:${port}` },
   })
   expect(performance.now() - startMs).toBeGreaterThanOrEqual(500)
   expect(lines).toContainEqual(expect.objectContaining({ event: 'joined_alone' }))
@@ -115,7 +124,12 @@ test('a node that is closed during its start makes createNode throw', async () =
   const [port] = await freePorts(1)
   const { lines, log } = recordedLog()
   const beforeJoin = (node: WeirNode) => void setTimeout(() => void node.close(), 100)
-  const starting = createNode({ rules, log, beforeJoin, cluster: { seeds: `127.0.0.1:${port}` } })
+  const starting = createNode({
+    rules,
+    log,
+    beforeJoin,
+    cluster: { listen, seeds: `127.0.0.1:${port}` },
+  })
   await expect(starting).rejects.toThrow('closed during its start')
   expect(lines.map(({ event }) => event)).not.toContain('joined_alone')
 })

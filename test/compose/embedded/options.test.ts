@@ -80,7 +80,7 @@ describe('the address for peers', () => {
     [undefined, true, ['127.0.0.1:0']],
     [false, true, []],
     [{ seeds: undefined, secret: undefined }, false, ['127.0.0.1:0']],
-    [{ seeds: ['127.0.0.1:5000'] }, false, ['127.0.0.1:0']],
+    [{ seeds: ['127.0.0.1:5000'] }, false, ['127.0.0.1:5000']],
     [{ listen: ['127.0.0.1:5000', '[::1]:5000'] }, false, ['127.0.0.1:5000', '[::1]:5000']],
   ])('with the cluster %j (worker: %s) is %j', (cluster, isWorker, addresses) => {
     expect(readOptions({ rules, cluster }, isWorker).options.peerListen).toEqual(addresses)

@@ -111,9 +111,9 @@ test('a worker waits for the counts of a sibling that is busy', async () => {
 test('a dead seed delays only the first start of an application', async () => {
   const [port] = await freePorts(1)
   const seeds = `127.0.0.1:${port}`
-  const first = await fork({ cluster: { seeds }, startWaitMs: 100 })
+  const first = await fork({ cluster: { seeds, listen: '127.0.0.1:0' }, startWaitMs: 100 })
   await take(first, 7)
-  const second = await fork({ cluster: { seeds }, startWaitMs: 'none' })
+  const second = await fork({ cluster: { seeds, listen: '127.0.0.1:0' }, startWaitMs: 'none' })
   await end(first)
   expect(await take(second, 0)).toBe(93)
 })

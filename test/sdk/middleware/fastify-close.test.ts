@@ -74,3 +74,7 @@ test('a node that is given as the client stays open', async () => {
   await app.close()
   expect((await client.check(CHECK)).allowed).toBe(true)
 })
+
+test('calling the plugin like the middleware for Express says how to register it', () => {
+  expect(() => Reflect.apply(rateLimit, undefined, [{ rule: 'api' }])).toThrow('app.register(')
+})
