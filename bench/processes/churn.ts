@@ -218,7 +218,7 @@ serveJobs(async (job: ChurnJob): Promise<ChurnResult> => {
   const node = await createNode({
     rules: [{ name: RULE, limits: [LIMIT] }],
     keysMax: job.keys,
-    ...(job.writesSnapshots && { snapshotFile: join(folder, 'snapshot') }),
+    ...(job.writesSnapshots && { dataDir: folder }),
   })
   const churn = new Churn(node, job)
   await churn.fill()
