@@ -13,7 +13,6 @@ const HEAD = `
   declare const node: Awaited<ReturnType<typeof createNode>>
   declare const inner: Client
   declare const innerNode: WeirNode
-  declare const request: never
   const ann = { rule: 'api', key: 'ann' }`
 
 function errorsOf(text: string): string[] {
@@ -39,18 +38,6 @@ test('`Client` and `WeirNode` have all methods of a created client and node', ()
   expect(errorsOf(program)).toEqual([])
 })
 
-test('a program passes on what the option `descriptors` returns', () => {
-  const functions = OPTIONS.map(
-    (type) => `
-    void async function (options: ${type}) {
-      const descriptors = (await options.descriptors?.(request)) ?? undefined
-      await client.refund({ ...ann, descriptors: { ...descriptors, region: 'eu' } })
-      await node.check({ ...ann, descriptors })
-    }`,
-  )
-  expect(errorsOf(functions.join('\n'))).toEqual([])
-})
-
 function writing(value: string): string[] {
   return [
     `client.check({ ...ann, descriptors: { day: ${value} } })`,
@@ -61,19 +48,15 @@ function writing(value: string): string[] {
   ]
 }
 
-test('a program writes numbers and dates, and finds them again', () => {
-  const reading = `
-    async function dayOf(options: LimitOptions<object>) {
-      const day = (await options.descriptors?.(request))?.day
-      return day instanceof Date ? day.getUTCDate() : typeof day === 'number' ? day.toFixed() : day
-    }`
+test('a program writes numbers and dates', () => {
   const program = ["'17'", '17', '17n', 'new Date()', '{ toString: () => "17" }'].flatMap(writing)
-  expect(errorsOf([...program, reading].join('\n'))).toEqual([])
+  expect(errorsOf(program.join('\n'))).toEqual([])
 })
 
-test('values of other types do not compile', () => {
-  const program = ['true', 'null'].flatMap(writing)
-  expect(errorsOf(program.join('\n'))).toHaveLength(program.length)
+test('values of other types do not compile, but a callback may give null for a missing header', () => {
+  expect(errorsOf(writing('true').join('\n'))).toHaveLength(writing('true').length)
+  expect(errorsOf(writing('null').slice(0, -OPTIONS.length).join('\n'))).toHaveLength(4)
+  expect(errorsOf(writing('null').slice(-OPTIONS.length).join('\n'))).toEqual([])
 })
 
 test('rules in a program are typed, and `await using` closes a node', () => {

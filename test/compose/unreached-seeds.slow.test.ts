@@ -11,8 +11,8 @@ const rules = [
 ] as const
 const PATIENTLY = { timeout: PATIENCE_MS }
 
-function start(name: string, address: string, seeds: string[], sharesDoors = false) {
-  return nodes.create({ name, rules, sharesDoors, cluster: { listen: [address], seeds } })
+function start(name: string, address: string, seeds: string[], isWorker = false) {
+  return nodes.create({ name, rules, isWorker, cluster: { listen: [address], seeds } })
 }
 
 async function consistencyOf(node: TestNode, rule = 'demo') {

@@ -36,8 +36,8 @@ export async function listStoredWorkers(dataDir: string): Promise<number[]> {
 }
 
 /** Weir cannot know whether the counts may be lost, so the user has to say it. */
-export function dataDirChoice({ name }: OptionWording): string {
-  return `set ${name('dataDir')} to a folder that this user can write to, or to none if quotas and blocks may end with the last node`
+export function dataDirChoice({ name, set }: OptionWording): string {
+  return `set ${name('dataDir')} to a folder that this user can write to, or ${set('dataDir', 'none')} if quotas and blocks may end with the last node`
 }
 
 /**
