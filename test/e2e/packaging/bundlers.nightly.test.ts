@@ -102,7 +102,14 @@ async function freeAddresses(count: number): Promise<string[]> {
 async function start(program: string, name: string, peers: object) {
   const [listen, admin] = await freeAddresses(2)
   const cluster = { ...peers, secretFile: 'secret.key' }
-  const options = JSON.stringify({ name, rules: 'rules.yaml', listen, admin, cluster })
+  const options = JSON.stringify({
+    name,
+    rules: 'rules.yaml',
+    dataDir: 'none',
+    listen,
+    admin,
+    cluster,
+  })
   const child = spawn(process.execPath, [program, options], {
     cwd: join(program, '..'),
     env: withoutOptions(process.env),
