@@ -78,3 +78,34 @@ test(
   },
   TIMEOUT_MS,
 )
+
+test(
+  'a bucket has the room of the lowered limit at its owner, although the asked node has the former one',
+  async () => {
+    const check = { action: 'check', key: 'a536', tier: 'free' } as const
+    const sequence: Sequence = {
+      nodes: 3,
+      algorithm: 'token-bucket',
+      mayExceed: true,
+      hasBillingDay: false,
+      tiers: 'none',
+      limits: { free: 240, pro: 100 },
+      steps: [
+        { ...check, cost: 232, node: 0 },
+        {
+          action: 'change',
+          edit: { tier: 'free', limit: 150 },
+          arrival: 'node-by-node',
+          node: 1,
+          traffic: [{ ...check, cost: 9, node: 0, after: 2 }],
+        },
+      ],
+    }
+    await runOracle(
+      'sum',
+      { ...sumModel(), draw: () => sequence },
+      { firstSeed: 1_024_973_514, sequences: 1 },
+    )
+  },
+  TIMEOUT_MS,
+)

@@ -10,6 +10,8 @@ export interface Question extends Request {
   readonly sum: number
   /** The limit of the key at the asked node. */
   readonly limit: number
+  /** Lower than `limit` while the owner may have a file with a lowered limit already. */
+  readonly leastLimit: number
   /** Two values only while files differ: the owner subtracts the sum from the limit in its own file. */
   readonly remaining: readonly number[]
 }
@@ -78,7 +80,8 @@ class Oracle {
     const limit = limits[0] as number
     const values = limits.map((one) => Math.min(Math.max(0, one - sum), limit))
     const node = request.node % this.#nodes
-    return [{ action, key, tier, cost, node, allowed, sum, limit, remaining: [...new Set(values)] }]
+    const [leastLimit, remaining] = [Math.min(...limits), [...new Set(values)]]
+    return [{ action, key, tier, cost, node, allowed, sum, limit, leastLimit, remaining }]
   }
 
   #mistake({ arrivals }: Mistake): readonly Action[] {

@@ -75,12 +75,12 @@ function asksUsage({ action, cost, node }: Question): boolean {
 /** @throws Error unless `used` is the sum. A bucket forgets what a lowered limit has no room for. */
 function expectUsage(
   { usage }: RuleAnswer,
-  { sum }: Question,
+  { sum, leastLimit }: Question,
   { algorithm, mayExceed, hasBillingDay }: Sequence,
 ): void {
   const { used, limit = 0, renews } = usage?.[0] ?? {}
   const isCapped = mayExceed && algorithm === 'token-bucket'
-  const least = isCapped ? Math.min(sum, limit) : sum
+  const least = isCapped ? Math.min(sum, limit, leastLimit) : sum
   if (used === undefined || used < least || used > sum)
     throw new Error(`used: ${used} of ${limit}, expected ${sum}`)
   const renewal = hasBillingDay ? RENEWALS.billingDay : RENEWALS.calendar
