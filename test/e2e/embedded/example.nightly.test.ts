@@ -186,7 +186,7 @@ test(
       `| ${title} | ${[APPLICATION, ...others].map((code) => new Set(code.matchAll(pattern).map((it) => it[1] ?? it.index)).size).join(' | ')} |`
     const rows = [
       row('lines of code', /^ *(?!\/\/)\S/gm),
-      row('packages besides Express', /from '(?!express')([^/']+)/g),
+      row('packages besides Express', /from '(?!express'|node:)([^/']+)/g),
       row('variables', /process\.env\.(?!PORT)(\w+)/g),
     ]
     expect(readRepositoryFile('docs/start/is-weir-for-me.md')).toContain(rows.join('\n'))

@@ -1,3 +1,4 @@
+import { Server } from 'node:net'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import { Redis } from 'ioredis'
@@ -24,6 +25,8 @@ const server = app.listen(process.env.PORT ?? 3000)
 
 function stop() {
   isStopping = true
-  setTimeout(() => server.close(() => redis.quit().then(() => process.exit())), 250)
+  // server.close() would also cut off connections whose request is on its way.
+  Server.prototype.close.call(server, () => redis.quit().then(() => process.exit()))
+  setTimeout(() => server.closeIdleConnections(), 500)
 }
 process.on('SIGTERM', stop).on('SIGINT', stop)

@@ -1,3 +1,4 @@
+import { Server } from 'node:net'
 import express from 'express'
 import { Redis } from 'ioredis'
 import { RateLimiterRedis, RateLimiterUnion } from 'rate-limiter-flexible'
@@ -25,6 +26,8 @@ const server = app.listen(process.env.PORT ?? 3000)
 
 function stop() {
   isStopping = true
-  setTimeout(() => server.close(() => storeClient.quit().then(() => process.exit())), 250)
+  // server.close() would also cut off connections whose request is on its way.
+  Server.prototype.close.call(server, () => storeClient.quit().then(() => process.exit()))
+  setTimeout(() => server.closeIdleConnections(), 500)
 }
 process.on('SIGTERM', stop).on('SIGINT', stop)
