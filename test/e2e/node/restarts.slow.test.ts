@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { freePort, freePorts } from '../../../bench/harness/program.ts'
 import type { WorkersAnnouncement } from '../../../src/cli/server/serve-context.ts'
+import { freePorts as reservedPorts } from '../../chaos/free-ports.ts'
 import { outputOf } from '../../cli/command-output.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { RealCluster } from '../../support/processes/real-cluster.ts'
@@ -77,8 +78,13 @@ test('a second node with the same data directory is refused, until the first one
   expect((await check(await launch('fourth'), 0)).remaining).toBe(100)
 })
 
+/** The system could give a port of its own range to a node of another test, which would refuse ours. */
+async function silentSeeds(): Promise<string[]> {
+  return (await reservedPorts(1)).map((port) => `127.0.0.1:${port}`)
+}
+
 test('with silent seeds, applications wait again after a planned restart, but not after a crash', async () => {
-  const seeds = [`127.0.0.1:${await freePort()}`]
+  const seeds = await silentSeeds()
   const wait = ['--wait-for-seeds', 'true', '--start-wait-ms', '30000']
   const launch = () => cluster.launch('n', seeds, [...cluster.dataFlags('n'), ...wait])
   await endNode(await launch(), 'SIGKILL')
@@ -95,7 +101,7 @@ test('with silent seeds, applications wait again after a planned restart, but no
 })
 
 test('nodes and workers with silent seeds are neither ready nor exact, until the seeds start', async () => {
-  const seeds = [`127.0.0.1:${await freePort()}`]
+  const seeds = await silentSeeds()
   const [node, host] = await Promise.all([
     cluster.launch('node', seeds),
     cluster.launch('host', seeds, ['--workers', '2']),
