@@ -77,6 +77,8 @@ export class EnvoyLimits implements RateLimitService {
   #hasNoLimits = true
   /** The mode of the node for all rules. */
   #mode: 'enforce' | 'shadow' | 'off' = 'enforce'
+  /** The domains of the rules that select descriptors. `undefined` stands for any domain. */
+  #domains: ReadonlySet<string | undefined> = new Set()
 
   constructor({ checks, driver, status, metrics, shedding, settings }: EnvoyLimitsDependencies) {
     this.#checks = checks
@@ -138,17 +140,20 @@ export class EnvoyLimits implements RateLimitService {
     // No file can set the mode of this built-in rule, so its mode is that of the node.
     const rule = book.definitions.find(({ name }) => name === REQUEST_LIMITS_RULE)
     this.#mode = rule?.mode ?? 'enforce'
+    this.#domains = new Set(
+      book.definitions.flatMap(({ match }) =>
+        (match?.domain ?? match?.descriptors) === undefined ? [] : [match?.domain],
+      ),
+    )
     for (const name of this.#unknownRules.checksByName.keys())
       if (this.#hasLimitsFor(name)) this.#unknownRules.forget(name)
   }
 
   #hasLimitsFor(domain: string): boolean {
-    const { definition, definitions } = this.#driver.book
+    const { definition } = this.#driver.book
     // A server that sends the limits removes the domain with its last limit.
     if (this.#settings.areLimitsSent || findDomain(definition, domain) !== undefined) return true
-    return definitions.some(
-      ({ match }) => (match?.domain ?? (match?.descriptors && domain)) === domain,
-    )
+    return this.#domains.has(domain) || this.#domains.has(undefined)
   }
 
   #prepare(request: RateLimitRequest): DescriptorCheck[] | RateLimitError {

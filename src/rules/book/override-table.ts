@@ -3,7 +3,8 @@ import { CLIENT_PREFIX } from '../matching/ip-address.ts'
 import { parseNetwork } from '../matching/ip-network.ts'
 import { canonicalKey, exactCanonicalKey, FALLBACK_MARK } from '../matching/key-template.ts'
 import { type NetworkItem, NetworkTable } from '../matching/network-table.ts'
-import { literalText, matchesText } from '../matching/wildcard.ts'
+import { PatternIndex } from '../matching/pattern-index.ts'
+import { literalText } from '../matching/wildcard.ts'
 import { isInForce } from './run-time-limits.ts'
 
 export interface OverrideEntry {
@@ -80,55 +81,25 @@ export function isPattern(key: string): boolean {
 
 const NOT_ASCII = /[\x80-\uffff]/
 
-interface PatternItem<Value> {
-  readonly pattern: string
-  readonly value: Value
-  /** Position in the order of precedence. */
-  readonly rank: number
-}
-
-/**
- * Finds the pattern with the most text that matches a key, of equal ones the first. Compares only
- * patterns whose text before the first `*` is the beginning of the key.
- */
+/** Finds the pattern with the most text that matches a key, of equal ones the first. */
 export class PatternTable<Value> {
-  readonly #byPrefix = new Map<string, PatternItem<Value>[]>()
-  readonly #prefixLengths: readonly number[]
+  /** In the order of precedence. The index has their positions. */
+  readonly #values: readonly Value[]
+  readonly #index: PatternIndex<number>
 
   constructor(patterns: readonly (readonly [pattern: string, value: Value])[]) {
     const ordered = patterns
       .map(([pattern, value]) => ({ pattern, value, length: literalText(pattern).length }))
       .sort((a, b) => b.length - a.length)
-    for (const [rank, { pattern, value }] of ordered.entries()) {
-      const prefix = pattern.slice(0, pattern.indexOf('*'))
-      const items = this.#byPrefix.get(prefix) ?? []
-      this.#byPrefix.set(prefix, items)
-      items.push({ pattern, value, rank })
-    }
-    this.#prefixLengths = [...new Set([...this.#byPrefix.keys()].map(({ length }) => length))]
+    this.#values = ordered.map(({ value }) => value)
+    this.#index = new PatternIndex(ordered.map(({ pattern }, rank) => [pattern, rank]))
   }
 
   /** With `otherKey`, a pattern may match either of them. */
   find(key: string, accepts: (value: Value) => boolean, otherKey?: string): Value | undefined {
-    const best = this.#findBetter(key, accepts, undefined)
-    return (otherKey === undefined ? best : this.#findBetter(otherKey, accepts, best))?.value
-  }
-
-  #findBetter(
-    key: string,
-    accepts: (value: Value) => boolean,
-    known: PatternItem<Value> | undefined,
-  ) {
-    let best = known
-    for (const length of this.#prefixLengths) {
-      if (length > key.length) continue
-      for (const item of this.#byPrefix.get(key.slice(0, length)) ?? []) {
-        if (best !== undefined && item.rank > best.rank) break
-        if (!accepts(item.value) || !matchesText(item.pattern, key)) continue
-        best = item
-        break
-      }
-    }
-    return best
+    let ranks = this.#index.matching(key)
+    if (otherKey !== undefined)
+      ranks = ranks.concat(this.#index.matching(otherKey)).sort((a, b) => a - b)
+    return ranks.map((rank) => this.#values[rank] as Value).find(accepts)
   }
 }

@@ -19,6 +19,7 @@ import {
   hasSeveralParts,
 } from '../matching/key-template.ts'
 import { factsFromDescriptors, isPreflight, type RequestFacts } from '../matching/request-facts.ts'
+import { RequestIndex } from '../matching/request-index.ts'
 import {
   findMismatch,
   type Mismatch,
@@ -64,10 +65,20 @@ export interface MissingKey {
   readonly missing: string
 }
 
-export interface Resolution {
-  readonly matched: readonly Matched[]
-  readonly missing: readonly MissingKey[]
-  readonly unmatched: readonly Unmatched[]
+/** What the rules say about a request. Each list has the order of the file. */
+export class Resolution {
+  readonly matched: Matched[] = []
+  readonly missing: MissingKey[] = []
+  readonly #resolveAll: () => readonly RuleResolution[]
+
+  constructor(resolveAll: () => readonly RuleResolution[]) {
+    this.#resolveAll = resolveAll
+  }
+
+  /** For explanations: reading it compares the request with every rule. */
+  get unmatched(): readonly Unmatched[] {
+    return this.#resolveAll().filter((found) => 'why' in found)
+  }
 }
 
 /** Keys with limits of their own, until `expiresMs`. */
@@ -112,6 +123,10 @@ export class RuleBook {
   readonly #entries: ReadonlyMap<string, CountedRule>
   readonly #simpleCosts: ReadonlyMap<string, number>
   readonly #requestLimits = new RequestLimits()
+  /** For the limits in a request: the first rule that accepts them, or else all rules. */
+  readonly #rulesForLimits: readonly RuleDefinition[]
+  /** Built for the first request, because many programs only send checks that name their rule. */
+  #requestIndex: RequestIndex<CountedRule> | undefined
 
   constructor(definition: RulesDefinition, options: RuleBookOptions = {}) {
     const { version, runTimeLimits } = options
@@ -120,6 +135,8 @@ export class RuleBook {
     const coreRules = new Map<string, Rule>()
     const entries = createRuleEntries(this.definition, runTimeLimits, coreRules)
     this.#entries = new Map(entries.map((entry) => [entry.rule.name, entry]))
+    const accepting = this.definitions.find((rule) => rule.limitsFromRequest)
+    this.#rulesForLimits = accepting ? [accepting] : this.definitions
     this.hasCanaries = entries.some(({ canaries }) => canaries !== undefined)
     this.#simpleCosts = new Map(
       entries.filter(isSimple).map(({ rule }) => [rule.name, rule.cost] as const),
@@ -226,15 +243,18 @@ export class RuleBook {
    * request, for rules that accept them.
    */
   resolve(facts: RequestFacts, nowMs: number, limits?: LimitSet): Resolution {
-    const resolution = { matched: [], missing: [], unmatched: [] }
-    const request = new SegmentedRequest(facts)
-    const alternatives = facts.alternatives?.map((other) => new SegmentedRequest(other)) ?? []
-    for (const entry of this.#entries.values()) {
-      const found = resolveRule(entry, request, nowMs, limits)
-      if (alternatives.length === 0) addTo(resolution, found)
-      else {
-        const others = alternatives.map((other) => resolveRule(entry, other, nowMs, limits))
-        for (const one of distinct([found, ...others])) addTo(resolution, one)
+    const requests = [facts, ...(facts.alternatives ?? [])].map((one) => new SegmentedRequest(one))
+    const resolveOne = (entry: CountedRule) =>
+      distinct(requests.map((request) => resolveRule(entry, request, nowMs, limits)))
+    const resolution = new Resolution(() => [...this.#entries.values()].flatMap(resolveOne))
+    this.#requestIndex ??= new RequestIndex(
+      [...this.#entries.values()].filter(({ rule }) => rule.key && rule.mode !== 'off'),
+      ({ rule }) => rule.match,
+    )
+    for (const entry of this.#requestIndex.candidates(requests)) {
+      for (const found of resolveOne(entry)) {
+        if ('key' in found) resolution.matched.push(found)
+        else if ('missing' in found) resolution.missing.push(found)
       }
     }
     return resolution
@@ -286,7 +306,7 @@ export class RuleBook {
    */
   readLimits(rule: string | undefined, limits: unknown): LimitSet | Rejection | undefined {
     if (limits === undefined) return undefined
-    if (rule === undefined) return this.#requestLimits.read(this.definitions, limits)
+    if (rule === undefined) return this.#requestLimits.read(this.#rulesForLimits, limits)
     const entry = this.#entries.get(rule)
     return entry && this.#requestLimits.read([entry.rule], limits)
   }
@@ -370,23 +390,11 @@ function selectsDescriptors({ match }: RuleDefinition): boolean {
   return match?.domain !== undefined || match?.descriptors !== undefined
 }
 
-function addTo(
-  {
-    matched,
-    missing,
-    unmatched,
-  }: { matched: Matched[]; missing: MissingKey[]; unmatched: Unmatched[] },
-  found: RuleResolution,
-): void {
-  if ('key' in found) matched.push(found)
-  else if ('missing' in found) missing.push(found)
-  else unmatched.push(found)
-}
-
 /**
  * Removes repeated keys. If the rule applies to none of the alternatives, keeps the first reason.
  */
 function distinct(found: readonly RuleResolution[]): readonly RuleResolution[] {
+  if (found.length === 1) return found
   const applying = new Map(
     found.flatMap((one) => ('why' in one ? [] : [['key' in one ? one.key : undefined, one]])),
   )

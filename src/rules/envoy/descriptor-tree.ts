@@ -1,5 +1,6 @@
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { DescriptorLimits, RulesDefinition } from '../definition.ts'
+import { PatternIndex } from '../matching/pattern-index.ts'
 import type { TextPattern } from '../matching/text-pattern.ts'
 
 /** The limits for Envoy by domain. */
@@ -130,16 +131,38 @@ export function findDescriptorNode(
   value: string,
 ): DescriptorNode | undefined {
   const values = level.keys.get(key)
-  const exact = value.includes('*')
-    ? values?.wildcards.find(({ pattern }) => pattern.text === value)?.node
-    : values?.exact.get(value)
+  const hasWildcard = value.includes('*')
+  const exact = hasWildcard ? undefined : values?.exact.get(value)
   if (exact !== undefined) return exact
-  const ofValue = values?.wildcards.find(({ pattern }) => pattern.matches(value))
-  const ofKey = level.keyWildcards.find(({ pattern, value: own }) => {
-    return pattern.matches(key) && own?.matches(value) !== false
-  })
+  const fitting = matching(values?.wildcards ?? [], ({ pattern }) => pattern.text, value)
+  const written = hasWildcard ? fitting.find(({ pattern }) => pattern.text === value) : undefined
+  if (written !== undefined) return written.node
+  const [ofValue] = fitting
+  // Keys and values can contain the `=`, so the index only preselects.
+  const ofKey = matching(level.keyWildcards, entryPattern, `${key}=${value}`).find(
+    ({ pattern, value: own }) => pattern.matches(key) && own?.matches(value) !== false,
+  )
   if (ofKey === undefined) return ofValue === undefined ? values?.others : ofValue.node
   return ofValue === undefined || ofKey.order < ofValue.order ? ofKey.node : ofValue.node
+}
+
+function entryPattern({ pattern, value }: KeyWildcard): string {
+  return `${pattern.text}=${value?.text ?? '*'}`
+}
+
+/** For each list of wildcards that a call has searched. */
+const INDEXES = new WeakMap<readonly DescriptorWildcard[], PatternIndex<DescriptorWildcard>>()
+
+function matching<Wildcard extends DescriptorWildcard>(
+  wildcards: readonly Wildcard[],
+  patternOf: (wildcard: Wildcard) => string,
+  text: string,
+): readonly Wildcard[] {
+  if (wildcards.length === 0) return wildcards
+  const index = INDEXES.getOrInsertComputed(wildcards, () => {
+    return new PatternIndex(wildcards.map((wildcard) => [patternOf(wildcard), wildcard]))
+  })
+  return index.matching(text) as Wildcard[]
 }
 
 /** A value of `google.protobuf.Struct`. */

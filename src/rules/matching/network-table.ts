@@ -20,7 +20,12 @@ interface Family<Value> {
   readonly prefixes: PrefixGroup<Value>[]
   /** The single addresses in ascending order, with their positions in the list of all items. */
   readonly addresses: { readonly address: bigint; readonly index: number; readonly value: Value }[]
+  /** The results of `addressesIn` that are long. An address is in at most one for each prefix length. */
+  readonly crowded: Map<string, readonly Value[]>
 }
+
+/** The addresses in a network are kept from this number on. Fewer are found again for each check. */
+const CROWDED_MIN = 16
 
 /**
  * Finds the smallest network of an address. The search takes one look-up for each prefix length,
@@ -34,7 +39,11 @@ export class NetworkTable<Value> {
     this.isEmpty = items.length === 0
     for (const [index, { network, isAddress, value }] of items.entries()) {
       const kind = network.address.kind()
-      const family = this.#families.get(kind) ?? { prefixes: [], addresses: [] }
+      const family: Family<Value> = this.#families.get(kind) ?? {
+        prefixes: [],
+        addresses: [],
+        crowded: new Map(),
+      }
       this.#families.set(kind, family)
       const address = addressNumber(network)
       if (isAddress) family.addresses.push({ address, index, value })
@@ -60,12 +69,12 @@ export class NetworkTable<Value> {
     if (family === undefined) return undefined
     const address = addressNumber(client)
     if (client.bits < sizeOf(client)) {
-      const inside = findAddressIn(family, address, client, accepts)
+      const inside = addressesIn(family, address, client).find(accepts)
       if (inside !== undefined) return inside
     }
     for (const { bits, items } of family.prefixes) {
       if (bits > client.bits) continue
-      const values = items.get(prefixOf(address, { ...client, bits }))
+      const values = items.get(prefixOf(address, { address: client.address, bits }))
       const found = values?.find(accepts)
       if (found !== undefined) return found
     }
@@ -81,14 +90,16 @@ function prefixGroup<Value>({ prefixes }: Family<Value>, bits: number): PrefixGr
   return group
 }
 
-/** Of several addresses in the network, the first one in the list of all items. */
-function findAddressIn<Value>(
-  { addresses }: Family<Value>,
+/** The values of the single addresses in a network, in the order of the list of all items. */
+function addressesIn<Value>(
+  { addresses, crowded }: Family<Value>,
   first: bigint,
   network: Network,
-  accepts: (value: Value) => boolean,
-): Value | undefined {
+): readonly Value[] {
   const prefix = prefixOf(first, network)
+  const name = `${prefix}/${network.bits}`
+  const known = crowded.get(name)
+  if (known !== undefined) return known
   let low = 0
   let high = addresses.length
   while (low < high) {
@@ -97,13 +108,15 @@ function findAddressIn<Value>(
     if (item !== undefined && prefixOf(item.address, network) < prefix) low = middle + 1
     else high = middle
   }
-  let best: Family<Value>['addresses'][number] | undefined
+  const inside: Family<Value>['addresses'] = []
   for (let at = low; at < addresses.length; at++) {
     const item = addresses[at]
     if (item === undefined || prefixOf(item.address, network) !== prefix) break
-    if ((best === undefined || item.index < best.index) && accepts(item.value)) best = item
+    inside.push(item)
   }
-  return best?.value
+  const values = inside.sort((a, b) => a.index - b.index).map(({ value }) => value)
+  if (values.length >= CROWDED_MIN) crowded.set(name, values)
+  return values
 }
 
 function sizeOf({ address }: Network): number {

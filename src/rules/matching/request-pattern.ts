@@ -1,6 +1,7 @@
 import { canonicalHost } from './host-name.ts'
 import { matchesMethod } from './http-method.ts'
 import { containsNetwork, type Network, networkOf, parseNetwork } from './ip-network.ts'
+import { NetworkTable } from './network-table.ts'
 import type { RequestFacts } from './request-facts.ts'
 import { foldSelector } from './selector.ts'
 import {
@@ -108,7 +109,7 @@ export function findMismatch(
   if (pattern.host !== undefined && findHost(pattern.host, host) === undefined) {
     return { why: 'host', detail: `${host ?? 'no host'} does not match ${pattern.host.text}` }
   }
-  if (pattern.client !== undefined && !isClientIn(pattern.client.networks, ip)) {
+  if (pattern.client !== undefined && !isClientIn(pattern.client, ip)) {
     return { why: 'ip', detail: `${ip ?? 'no address'} is not in ${pattern.client.text}` }
   }
   if (pattern.domain !== undefined) {
@@ -185,9 +186,16 @@ export function withOneHost(
   return { ...facts, host: findHost(pattern?.host, facts.host) }
 }
 
-function isClientIn(networks: readonly Network[], ip: string | undefined): boolean {
+/** Not a property of the pattern, because definitions are hashed and copied between threads. */
+const NETWORK_TABLES = new WeakMap<ClientPattern, NetworkTable<true>>()
+
+function isClientIn(pattern: ClientPattern, ip: string | undefined): boolean {
   const client = networkOf(ip ?? '')
-  return client !== undefined && networks.some((network) => containsNetwork(network, client))
+  if (client === undefined) return false
+  const table = NETWORK_TABLES.getOrInsertComputed(pattern, ({ networks }) => {
+    return new NetworkTable(networks.map((network) => ({ network, isAddress: false, value: true })))
+  })
+  return table.find(client, Boolean) === true
 }
 
 function matchesValue(expected: string, value: string): boolean {
@@ -195,7 +203,8 @@ function matchesValue(expected: string, value: string): boolean {
   if (typeof value === 'string' && matchesText(foldSelector(expected), foldSelector(value)))
     return true
   const network = expected.includes('/') ? parseNetwork(expected) : undefined
-  return network !== undefined && isClientIn([network], value)
+  const client = network && networkOf(value)
+  return network !== undefined && client !== undefined && containsNetwork(network, client)
 }
 
 /**

@@ -4,17 +4,17 @@
  */
 export class TextPattern {
   readonly text: string
-  readonly #start: string
-  readonly #middle: readonly string[]
+  readonly start: string
+  readonly middle: readonly string[]
   /** Undefined without a wildcard. */
-  readonly #end: string | undefined
+  readonly end: string | undefined
 
   constructor(text: string) {
     const [start = '', ...others] = text.split('*')
     this.text = text
-    this.#start = start
-    this.#end = others.pop()
-    this.#middle = others
+    this.start = start
+    this.end = others.pop()
+    this.middle = others.filter((part) => part !== '')
   }
 
   /**
@@ -22,11 +22,11 @@ export class TextPattern {
    * another pattern exactly if it matches everything that the other one matches.
    */
   matches(text: string): boolean {
-    if (this.#end === undefined) return text === this.text
-    const endIndex = text.length - this.#end.length
-    let index = this.#start.length
-    if (endIndex < index || !text.startsWith(this.#start) || !text.endsWith(this.#end)) return false
-    for (const part of this.#middle) {
+    if (this.end === undefined) return text === this.text
+    const endIndex = text.length - this.end.length
+    let index = this.start.length
+    if (endIndex < index || !text.startsWith(this.start) || !text.endsWith(this.end)) return false
+    for (const part of this.middle) {
       const found = text.indexOf(part, index)
       if (found < 0 || found + part.length > endIndex) return false
       index = found + part.length
