@@ -68,7 +68,7 @@ export async function embedNode(
         onRuns?.(runs)
         await given.beforeJoin?.(node)
       },
-      onSearch: (runs) => worker?.connect(runs, log),
+      onSearch: (runs) => worker?.connect(runs, log, configuration.isGiven('peerListen')),
     })
     const runs = await lifeCycle.start()
     warnIfAlone(given, configuration, worker !== undefined, log)

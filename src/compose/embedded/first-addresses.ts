@@ -1,11 +1,21 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import type { Logger } from 'pino'
-import { parsePeerListenAddress } from '../../../cluster/libp2p/discovery/peer-address.ts'
+import {
+  formatPeerAddress,
+  type PeerAddress,
+  parsePeerListenAddress,
+} from '../../../cluster/libp2p/discovery/peer-address.ts'
 import { hasCode } from '../../base/data-file.ts'
 import { prepareAddress } from '../../protocols/server/listen-address.ts'
 import type { NodeRuns } from '../node-runs.ts'
 import { SIBLINGS_INTERVAL_MS } from './siblings.ts'
+
+/** Where a process of this machine reaches one that listens on all interfaces. */
+const LOOPBACK_HOSTS = new Map([
+  ['0.0.0.0', '127.0.0.1'],
+  ['::', '::1'],
+])
 
 /**
  * Keeps a worker at the addresses that others know: the port of the seeds, and the admin listener. Only one worker
@@ -22,10 +32,14 @@ export class FirstAddresses {
     this.#log = log
   }
 
-  /** `peerListen`: the addresses before the offset of this worker. */
-  acceptPeers(peerListen: readonly string[]): void {
+  /**
+   * `peerListen`: the addresses before the offset of this worker. `isGiven`: whether the application has named them.
+   * A default port may be that of another application.
+   */
+  acceptPeers(peerListen: readonly string[], isGiven: boolean): void {
     const [own] = (this.#runs.current.transport?.localAddresses ?? []).map(parsePeerListenAddress)
-    for (const { host, port } of peerListen.flatMap(parsePeerListenAddress)) {
+    for (const [at, address] of peerListen.flatMap(parsePeerListenAddress).entries()) {
+      const { host, port } = address
       if (port === 0 || port === own?.[0].port) continue
       const server = createServer({ noDelay: true }, (socket) =>
         this.#runs.current.transport?.adopt(socket),
@@ -33,8 +47,9 @@ export class FirstAddresses {
       this.#servers.push(server.on('error', () => undefined).unref())
       const listen = () =>
         once(server.listen({ host, port, ipv6Only: true, exclusive: true }), 'listening')
+      const onTaken = isGiven && at === 0 ? () => this.#joinHolder(address) : undefined
       // The node listens at the same host, so only a family of addresses can be missing.
-      void this.#keepTrying(listen, () => undefined)
+      void this.#keepTrying(listen, () => undefined, onTaken)
     }
   }
 
@@ -57,15 +72,30 @@ export class FirstAddresses {
     for (const server of this.#servers) server.close()
   }
 
+  /**
+   * Between two workers, the port is free for a moment. A node on this machine that has it as its seed takes it then,
+   * finds only itself, and would admit the limits a second time. So the port is a seed of the workers, too.
+   */
+  #joinHolder(address: PeerAddress): void {
+    const { transport, protocols } = this.#runs.current
+    // A stranger at the port must not delay the application.
+    if (!protocols.status.hasStarted) return
+    const host = LOOPBACK_HOSTS.get(address.host) ?? address.host
+    transport?.join(formatPeerAddress({ ...address, host, peer: undefined }))
+  }
+
   async #keepTrying(
     listen: () => Promise<unknown>,
     onError: (error: unknown) => void,
+    onTaken?: () => void,
   ): Promise<void> {
     if (this.#isClosed) return
     await listen().catch((error: unknown) => {
       if (this.#isClosed) return
       if (!hasCode(error, ['EADDRINUSE'])) return onError(error)
-      setTimeout(() => void this.#keepTrying(listen, onError), SIBLINGS_INTERVAL_MS).unref()
+      onTaken?.()
+      const again = () => void this.#keepTrying(listen, onError, onTaken)
+      setTimeout(again, SIBLINGS_INTERVAL_MS).unref()
     })
   }
 }

@@ -40,11 +40,11 @@ export class Worker {
   }
 
   /** Call it when the node has begun to look for others. */
-  async connect(runs: NodeRuns, log: Logger): Promise<void> {
+  async connect(runs: NodeRuns, log: Logger, isListenGiven: boolean): Promise<void> {
     const { peerListen, admin } = this.#shared
     this.siblings.connect(runs, log)
     this.#firstAddresses = new FirstAddresses(runs, log)
-    this.#firstAddresses.acceptPeers(peerListen)
+    this.#firstAddresses.acceptPeers(peerListen, isListenGiven)
     if (admin !== null) await this.#firstAddresses.listenAdmin(admin)
   }
 

@@ -87,13 +87,33 @@ test('after a reload, other machines and operators still reach a worker at the f
   const second = await fork(options)
   await take(first, 7)
   await end(first)
-  const remote = await createNode({ rules, ...PATIENT, name: 'remote', cluster: { seeds: listen } })
+  // A node on another machine cannot take the port of its seed.
+  const elsewhere = { seeds: listen, listen: '127.0.0.1:0' }
+  const remote = await createNode({ rules, ...PATIENT, name: 'remote', cluster: elsewhere })
   onTestFinished(() => remote.close())
   expect(await remote.check({ rule: 'api', key: 'alice', cost: 0 })).toMatchObject({
     remaining: 93,
   })
   await expect.poll(() => membersAt(second)).toEqual(['remote', second.name].sort())
   await expect.poll(async () => (await fetch(`http://${admin}/readyz`)).ok).toBe(true)
+})
+
+test('workers find a node that has taken their first port during a reload', async () => {
+  const [listen] = (await freePorts(1)).map((port) => `127.0.0.1:${port}`)
+  const first = await fork({ cluster: { listen } })
+  const second = await fork({ cluster: { listen } })
+  await take(first, 7)
+  await end(first)
+  second.process.kill('SIGSTOP')
+  const job = await createNode({
+    rules,
+    ...PATIENT,
+    cluster: { seeds: listen },
+    beforeJoin: () => void second.process.kill('SIGCONT'),
+  })
+  onTestFinished(() => job.close())
+  const check = { rule: 'api', key: 'alice', cost: 0 }
+  await expect.poll(() => job.check(check)).toMatchObject({ remaining: 93 })
 })
 
 test('a worker waits for the counts of a sibling that is busy', async () => {
