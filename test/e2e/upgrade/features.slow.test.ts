@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Answer } from '../../../src/core/limiter/check.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { checkAll, startRollout } from '../../support/limits/rollouts.ts'
+import { PATIENT_FORWARDS } from '../../support/processes/late-owners.ts'
 import { checkAt } from '../../support/processes/node-requests.ts'
 import { type RealNode, within } from '../../support/processes/real-node.ts'
 import { complaintsOf, DEADLINE_MS, MixedCluster, type Version } from './mixed-cluster.ts'
@@ -20,12 +21,25 @@ const KEYS = Array.from({ length: 6 }, (_, at) => `user-${at}`)
 /** So many that a rollout has some of them in its tenth. */
 const CUSTOMERS = Array.from({ length: 150 }, (_, at) => `customer-${at}`)
 const HOUR_MS = 3_600_000
-const flagsOf = (name: string) => ['--region', name === 'n1' ? 'eu' : 'us']
+const FALLBACKS = ['replica', 'local']
+const flagsOf = (name: string) => ['--region', name === 'n1' ? 'eu' : 'us', ...PATIENT_FORWARDS]
+
+interface Customer {
+  admitted: number
+  /** Answers that another node has given for a late owner. Each can be a token too many, or count twice. */
+  late: number
+  readonly limits: Set<number>
+}
+
+/** What the customer has got, without the difference that late owners explain. */
+function admittedInTime({ admitted, late }: Customer, limit: number): number {
+  return Math.abs(admitted - limit) <= late ? limit : admitted
+}
 
 /** Clients with debts, with allotments in two regions, and with a tier that is being rolled out. */
 class Clients {
   readonly admitted = new Map<string, number>()
-  readonly customers = new Map<string, { admitted: number; limits: Set<number> }>()
+  readonly customers = CUSTOMERS.map((): Customer => ({ admitted: 0, late: 0, limits: new Set() }))
   /** The rules with a check that a region has admitted from its allotment. */
   readonly byRegion = new Set<string>()
   readonly #cluster: MixedCluster
@@ -61,11 +75,11 @@ class Clients {
   /** Asks each node once for each customer. */
   async useTier(): Promise<void> {
     for (const node of this.nodes) {
-      const { allowed, limit } = await checkAll(node, 1, CUSTOMERS)
-      for (const [at, key] of CUSTOMERS.entries()) {
-        const { admitted = 0, limits = new Set<number>() } = this.customers.get(key) ?? {}
-        limits.add(limit[at] as number)
-        this.customers.set(key, { admitted: admitted + Number(allowed[at]), limits })
+      const { allowed, limit, decidedBy } = await checkAll(node, 1, CUSTOMERS)
+      for (const [at, customer] of this.customers.entries()) {
+        customer.limits.add(limit[at] as number)
+        if (allowed[at]) customer.admitted += 1
+        if (FALLBACKS.includes(decidedBy[at] as string)) customer.late += 1
       }
     }
   }
@@ -133,20 +147,23 @@ test('debts, allotments and a rollout last through an upgrade and a rollback', a
   const again = await clients.waitHours('new ')
   expect(again).toBeGreaterThan(48)
 
-  const tier = [...clients.customers.values()].map(
-    ({ admitted, limits }) => `${admitted} of ${[...limits]}`,
+  const tier = clients.customers.map(
+    (one) => `${admittedInTime(one, Math.max(...one.limits))} of ${[...one.limits]}`,
   )
   const figures = {
     upgraded,
     again,
     divided: clients.most('divided'),
     tier: [...new Set(tier)].sort(),
+    late: clients.customers.reduce((sum, { late }) => sum + late, 0),
   }
   console.log(
     `upgrade and rollback with debts, allotments and a rollout: ${JSON.stringify(figures)}`,
   )
   expect(figures.divided).toBeLessThanOrEqual(300)
   expect(figures.tier).toEqual(['20 of 20', '24 of 24'])
+  // A late owner spoils about 50 of the 4,500 answers. Many more would excuse lost counts.
+  expect(figures.late).toBeLessThan(450)
 
   await fetchJson(`${clients.nodes[0]?.admin}/api/v1/rollouts/${id}/promote`, {})
   await within(DEADLINE_MS, async () => {
@@ -154,8 +171,6 @@ test('debts, allotments and a rollout last through an upgrade and a rollback', a
     return seen.every(({ limit }) => !limit.includes(20))
   })
   for (let turn = 0; turn < 3; turn++) await clients.useTier()
-  expect(new Set([...clients.customers.values()].map(({ admitted }) => admitted))).toEqual(
-    new Set([24]),
-  )
+  expect(new Set(clients.customers.map((one) => admittedInTime(one, 24)))).toEqual(new Set([24]))
   expect(complaintsOf(cluster.lives.map(({ node }) => node))).toEqual([])
 }, 600_000)

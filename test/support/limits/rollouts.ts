@@ -21,6 +21,7 @@ export function rolloutOn({ admin }: RealNode, id: string): Promise<RolloutView>
 interface Answers {
   readonly allowed: readonly boolean[]
   readonly limit: readonly number[]
+  readonly decidedBy: readonly string[]
 }
 
 /** Checks the keys at the node, as soon as it is not overloaded. */

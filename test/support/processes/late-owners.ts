@@ -3,10 +3,7 @@ import { metricOf } from '../telemetry/metric-values.ts'
 // On a busy machine, the owner of a key may answer too late. Another node then decides with fewer
 // counts, as docs/reference/guarantees.md allows.
 
-/**
- * Flags for the longest wait for an owner. They only help for the first 64 checks that a node sends
- * to a peer. After these, the wait follows from the measured latency.
- */
+/** Flags for the longest wait for an owner. It still drops a check that it reads over a second late. */
 export const PATIENT_FORWARDS: readonly string[] = ['--forward-timeout-ms', '2000']
 
 const ATTEMPTS_MAX = 10
