@@ -235,11 +235,12 @@ describe('the client', () => {
     [{ cost: 0 }, [10, 100]],
   ])('reserves, and settles at both nodes with %j', async (used, left) => {
     const client = clientOf('old', 'new')
-    const all = await steps()
-    const { reservation } = await client.reserve({ all, maxWaitMs })
-    // Settlements go to each node in turn.
-    const settle = () => client.settle({ reservation, ...used })
-    expect([await settle(), await settle()]).toMatchObject([{ again: false }, { again: true }])
-    expect(await leftOf(...all)).toEqual(left)
+    await expectAttempt(async () => {
+      const all = await steps()
+      const { reservation } = await client.reserve({ all, maxWaitMs })
+      // Settlements go to each node in turn.
+      const settle = () => client.settle({ reservation, ...used })
+      return [await settle(), await settle(), await leftOf(...all)]
+    }).toMatchObject([{ again: false }, { again: true }, left])
   })
 })
