@@ -81,6 +81,15 @@ export interface KeyEstimate {
   readonly decider: 'self' | 'peer' | 'distant' | 'prepaid'
 }
 
+/**
+ * What a node knows about a check without asking another node:
+ *
+ * - The answer, if the owner has given it within the last gossip interval, it took no tokens, and it still holds.
+ * - `lacks_room`: the check will be refused, unless tokens were given back.
+ * - `was_refused`: the wait of a refusal has just ended, so the checks of all nodes compete for a few tokens.
+ */
+export type Recollection = Answer | 'lacks_room' | 'was_refused' | undefined
+
 /** Like `CheckRequest`, for a key whose text is not known at this node. */
 export interface HashedCheckRequest {
   readonly rule: string
@@ -95,7 +104,7 @@ export interface HashedCheckRequest {
 
 /**
  * Who decided: the key's owner (`owner`), this node with a lease from the owner (`lease`), a
- * fallback for the owner (`replica`), this node's cache of refusals (`cache`), this node if it
+ * fallback for the owner (`replica`), an earlier answer of the owner (`cache`), this node if it
  * has no linked peer or counts nothing (`local`), the holder in this node's region (`region`), or this
  * node within the `overshoot` of the rule (`at_once`).
  */

@@ -62,7 +62,7 @@ interface LeaseSlot {
  * requested before the current one is used up. Otherwise all checks would go to the owner until the
  * next lease arrives.
  *
- * The cache is direct-mapped and has a fixed size, like `RefusalCache`. A hot or leased key keeps
+ * The cache is direct-mapped and has a fixed size, like `DecisionMemory`. A hot or leased key keeps
  * its slot. Any other key is evicted by the next one, which only costs a forward.
  */
 export class LeaseCache {

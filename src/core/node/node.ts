@@ -22,6 +22,7 @@ import type {
   DecidedBy,
   HashedCheckRequest,
   KeyEstimate,
+  Recollection,
   Rejection,
 } from '../limiter/check.ts'
 import {
@@ -48,6 +49,7 @@ import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions } from './node-options.ts'
 import { Overshoot } from './overshoot/overshoot.ts'
 import { type LateAnswer, type PendingAnswer, PendingChecks } from './pending-checks.ts'
+import { recall } from './recall.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
 import { Shutdown } from './shutdown.ts'
 
@@ -174,6 +176,12 @@ export class Node {
       this.#remoteDecisions.hasLease(state, key, nowMs) ||
       this.overshoot.wouldAdmit(state, key, request, nowMs)
     return estimateKey(this.replica, isPrepaid, state, key, percent, nowMs)
+  }
+
+  recall(request: BackendCheck, nowMs: number): Recollection {
+    const state = this.#findRule(request)
+    if ('type' in state) return undefined
+    return recall(this, this.#remoteDecisions, this.#answerBuilder, state, request, nowMs)
   }
 
   /**

@@ -1,22 +1,19 @@
 import type { Action, Lease } from '../../../cluster/message.ts'
 import type { ReplicaSets } from '../../../cluster/replication/replica-sets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { Answer, DecidedBy } from '../limiter/check.ts'
+import type { Answer, CheckRequest, DecidedBy, Recollection } from '../limiter/check.ts'
 import type { Decision } from '../limiter/decision.ts'
 import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { Rule } from '../limiter/policy.ts'
-import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
 import { isOnlyAllotted } from './allotments/held-allotment.ts'
+import { DecisionMemory, type RememberedDecision } from './decision-memory.ts'
 import { HeardRefusals } from './fair/heard-refusals.ts'
 import { LeaseCache } from './lease-cache.ts'
 import type { ModifierSource } from './modifier-source.ts'
 
-/**
- * Refusals that a node caches. An entry is valid until the check could be allowed, but never longer
- * than one gossip interval.
- */
-const REFUSAL_CACHE_SLOTS = 16_384
+/** Keys for which a node remembers decisions of their owners. */
+const DECISION_SLOTS = 16_384
 /** Keys for which a node measures demand and holds leases. */
 const LEASE_CACHE_SLOTS = 4_096
 
@@ -37,27 +34,30 @@ export interface CachedDecision {
 }
 
 /**
- * Answers checks of remote keys without a forward, from leases and cached refusals. Both belong to the
+ * Answers checks of remote keys without a forward, from leases and earlier decisions. Both belong to the
  * limits that the check had, and end when the rules of a node or an adaptive limit change.
+ *
+ * Admissions elsewhere never end a refusal early, so this node repeats it without asking the owner. Tokens
+ * that are given back do end it, and this node may not hear of them. So it asks again after `ttlMs`.
  */
 export class RemoteDecisionCache {
   readonly heard = new HeardRefusals()
-  readonly #refusals: RefusalCache
+  readonly #decisions = new DecisionMemory(DECISION_SLOTS)
+  readonly #ttlMs: number
   readonly #leases = new LeaseCache(LEASE_CACHE_SLOTS)
   readonly #modifiers: Pick<ModifierSource, 'percentOf'>
   readonly #replicaSets: ReplicaSets | undefined
   /** Decisions of checks from this time or before may belong to former limits. */
   #clearedMs = Number.NEGATIVE_INFINITY
 
-  /** A refusal is repeated for at most `refusalTtlMs`. */
   constructor(
-    refusalTtlMs: number,
+    ttlMs: number,
     modifiers: Pick<ModifierSource, 'percentOf'>,
     replicaSets?: ReplicaSets,
   ) {
     this.#replicaSets = replicaSets
     this.#modifiers = modifiers
-    this.#refusals = new RefusalCache(REFUSAL_CACHE_SLOTS, refusalTtlMs)
+    this.#ttlMs = ttlMs
   }
 
   /** Undefined if the check must be forwarded. With `needsOwner`, no refusal is repeated. */
@@ -65,7 +65,20 @@ export class RemoteDecisionCache {
     const { state, cost } = check
     const leased = this.#mayLease(state) && cost > 0 ? this.#spendLease(check, nowMs) : undefined
     if (leased !== undefined) return { decision: leased, decidedBy: 'lease' }
-    return needsOwner ? undefined : (this.#getRefusal(check, nowMs) ?? this.#usedUp(check, nowMs))
+    if (needsOwner) return undefined
+    const last = this.#remembered(check)
+    const refusal = last?.decision.type === 'refused' ? repeated(last, nowMs) : undefined
+    return refusal ?? this.#usedUp(check, nowMs)
+  }
+
+  /** See `Recollection`. Unlike `get`, it spends no lease, and also repeats the answer to cost 0. */
+  recall(check: RemoteCheck, nowMs: number): CachedDecision | Exclude<Recollection, Answer> {
+    const last = this.#remembered(check)
+    if (last === undefined) return undefined
+    if (check.cost === 0) return repeated(last, nowMs)
+    if (nowMs >= last.expiresMs + this.#ttlMs) return undefined
+    if (this.hasLease(check.state, check.key, nowMs)) return undefined
+    return repeated(last, nowMs) ?? (nowMs < last.endMs ? 'lacks_room' : 'was_refused')
   }
 
   hasLease(state: RuleState, { hi, lo }: KeyHash, nowMs: number): boolean {
@@ -82,31 +95,40 @@ export class RemoteDecisionCache {
   }
 
   /**
-   * Caches the decision of a check from `askedMs` if it is a refusal. Its times count from then and
-   * not from `nowMs`: the decision was made in between, so counting from `nowMs` would make the
+   * Remembers the decision of a check from `askedMs` if it has taken no tokens. Its times count from
+   * then and not from `nowMs`: the decision was made in between, so counting from `nowMs` would make a
    * refusal last too long.
    */
   onReply(
-    check: RemoteCheck,
+    check: RemoteCheck & Pick<CheckRequest, 'account'>,
     decision: Decision,
     askedMs: number,
     nowMs: number,
     { weight, consistency }: Answer,
   ): void {
     const { state, key, cost } = check
-    if (decision.type !== 'refused' && !state.isFair) return
-    if (askedMs <= this.#clearedMs || this.#refusals.isCreditedSince(key.lo, askedMs)) return
+    const isRefused = decision.type === 'refused'
+    const takesTokens = !isRefused && cost > 0
+    // A larger check of the key now has to wait longer.
+    if (takesTokens) this.#decisions.end(state.rule.name, key, nowMs)
+    if (takesTokens && !state.isFair) return
+    if (askedMs <= this.#clearedMs || this.#decisions.isAdjustedSince(key, askedMs)) return
     const percent = this.#modifiers.percentOf(state)
     if (state.isFair && percent === 100)
       this.heard.onReply(state, key, cost, decision, askedMs, weight < 1)
-    if (decision.type !== 'refused' || decision.reason !== 'over_limit') return
-    if (isOnlyAllotted(decision, cost)) return
-    const { limit, remaining, retryAfterMs, resetMs } = decision
-    const refusedUntilMs = askedMs + retryAfterMs
-    const isInexact = consistency === 'degraded' || consistency === 'partitioned'
-    const fullAtMs = askedMs + resetMs
-    const cached = { limit, remaining, refusedUntilMs, fullAtMs, percent, isInexact }
-    this.#refusals.set(state.rule.name, key.hi, key.lo, cost, cached, nowMs)
+    // The decision of a mere reading of the usage does not describe the key.
+    if (takesTokens || check.account?.usage === 'only') return
+    if (isRefused && (decision.reason !== 'over_limit' || isOnlyAllotted(decision, cost))) return
+    const forMs = isRefused ? decision.retryAfterMs : decision.resetMs || Number.POSITIVE_INFINITY
+    this.#decisions.set(state.rule.name, key, {
+      cost,
+      decision,
+      askedMs,
+      percent,
+      isInexact: consistency === 'degraded' || consistency === 'partitioned',
+      endMs: askedMs + forMs,
+      expiresMs: nowMs + this.#ttlMs,
+    })
   }
 
   /** Adds a lease that the owner has sent with a decision. */
@@ -129,13 +151,14 @@ export class RemoteDecisionCache {
 
   /** Called when tokens of the key were given back: it may be allowed again. */
   removeRefusal(rule: string, hashHi: number, hashLo: number, nowMs: number): void {
-    this.#refusals.delete(rule, hashHi, hashLo, nowMs)
-    this.heard.remove(keyId({ hi: hashHi, lo: hashLo }))
+    const key = { hi: hashHi, lo: hashLo }
+    this.#decisions.onAdjustment(rule, key, nowMs)
+    this.heard.remove(keyId(key))
   }
 
   /** Any adjustment outdates the times of a cached refusal. But taking tokens leaves a key at its limit. */
   onAdjustment({ action, state, key }: RemoteCheck, nowMs: number): void {
-    this.#refusals.delete(state.rule.name, key.hi, key.lo, nowMs)
+    this.#decisions.onAdjustment(state.rule.name, key, nowMs)
     if (action !== 'penalise' && action !== 'drain') this.heard.remove(keyId(key))
   }
 
@@ -149,7 +172,7 @@ export class RemoteDecisionCache {
   /** Called when limits may have changed. */
   clear(nowMs: number): void {
     this.#clearedMs = nowMs
-    this.#refusals.clear()
+    this.#decisions.clear()
     this.#leases.clear()
   }
 
@@ -175,19 +198,24 @@ export class RemoteDecisionCache {
     return { decision: refusal, decidedBy: 'cache', isInexact: true }
   }
 
-  #getRefusal({ state, key, cost }: RemoteCheck, nowMs: number): CachedDecision | undefined {
-    const refusal = this.#refusals.get(state.rule.name, key.hi, key.lo, cost, nowMs)
-    if (refusal === undefined || refusal.percent !== this.#modifiers.percentOf(state))
-      return undefined
-    const { limit, remaining, refusedUntilMs, fullAtMs, isInexact } = refusal
-    const resetMs = Math.max(0, fullAtMs - nowMs)
-    const retryAfterMs = refusedUntilMs - nowMs
-    return {
-      decision: { type: 'refused', reason: 'over_limit', limit, remaining, retryAfterMs, resetMs },
-      decidedBy: 'cache',
-      isInexact,
-    }
+  /** The last decision for the same check, if it was made under the present limits. */
+  #remembered({ state, key, cost }: RemoteCheck): RememberedDecision | undefined {
+    const last = this.#decisions.get(state.rule.name, key, cost)
+    return last && last.percent === this.#modifiers.percentOf(state) ? last : undefined
   }
+}
+
+/** The same decision with the times that are left. Undefined if it has ended or expired. */
+function repeated(last: RememberedDecision, nowMs: number): CachedDecision | undefined {
+  if (nowMs >= last.endMs || nowMs >= last.expiresMs) return undefined
+  const { limit, remaining, type } = last.decision
+  const resetMs = Math.max(0, last.askedMs + last.decision.resetMs - nowMs)
+  const retryAfterMs = last.endMs - nowMs
+  const decision: Decision =
+    type === 'allowed'
+      ? { type, limit, remaining, resetMs, delayMs: 0 }
+      : { type, reason: 'over_limit', limit, remaining, retryAfterMs, resetMs }
+  return { decision, decidedBy: 'cache', isInexact: last.isInexact }
 }
 
 /** Additional time until a bucket is full again if `tokens` more are in use. 0 for windows. */
@@ -195,119 +223,4 @@ function extraResetMs({ limits }: Rule, index: number, tokens: number): number {
   const { algorithm, rate } = limits[index] as Rule['limits'][number]
   const isTokenBucket = (algorithm?.type ?? 'token-bucket') === 'token-bucket'
   return isTokenBucket ? Math.ceil((tokens * rate.periodMs) / rate.count) : 0
-}
-
-interface Refusal {
-  readonly limit: number
-  readonly remaining: number
-  readonly refusedUntilMs: number
-  readonly fullAtMs: number
-  /** How much of an adaptive limit has applied. */
-  readonly percent?: number | undefined
-  readonly isInexact?: boolean | undefined
-}
-
-interface RefusalSlot extends Refusal {
-  readonly rule: string
-  /**
-   * Signed, because V8 stores small signed integers inline: comparing them reads no more memory.
-   */
-  readonly hashHi: number
-  readonly hashLo: number
-  readonly cost: number
-  /** The cache does not answer after this time, even if the refusal is still valid. */
-  readonly expiresAtMs: number
-}
-
-/**
- * Refusals of keys that other nodes own. Admissions elsewhere never end a refusal early, so this
- * node repeats it without asking the owner. Many checks of a refused key therefore cause no network
- * traffic. (Tokens that are given back do end it: see `delete`.)
- *
- * The cache is direct-mapped and has a fixed size. Two keys with the same slot evict each other,
- * which only costs a forward. A refusal is repeated only for the same cost, because a smaller cost
- * might be allowed.
- */
-export class RefusalCache {
-  readonly #slots: (RefusalSlot | undefined)[]
-  /** When tokens of a key in each slot were given back last. */
-  readonly #creditedMs: Float64Array
-  readonly #ttlMs: number
-
-  /** `slots` must be a power of two. A refusal is repeated for at most `ttlMs`. */
-  constructor(slots: number, ttlMs: number) {
-    this.#slots = new Array<RefusalSlot | undefined>(slots).fill(undefined)
-    this.#creditedMs = new Float64Array(slots).fill(Number.NEGATIVE_INFINITY)
-    this.#ttlMs = ttlMs
-  }
-
-  set(
-    rule: string,
-    hashHi: number,
-    hashLo: number,
-    cost: number,
-    refusal: Refusal,
-    nowMs: number,
-  ): void {
-    const expiresAtMs = Math.min(refusal.refusedUntilMs, nowMs + this.#ttlMs)
-    const { limit, remaining, refusedUntilMs, fullAtMs } = refusal
-    this.#slots[this.#slotOf(hashLo)] = {
-      rule,
-      hashHi: hashHi | 0,
-      hashLo: hashLo | 0,
-      cost,
-      expiresAtMs,
-      limit,
-      remaining,
-      refusedUntilMs,
-      fullAtMs,
-      percent: refusal.percent,
-      isInexact: refusal.isInexact,
-    }
-  }
-
-  /**
-   * Whether tokens of the key may have been given back since `askedMs`. Then a refusal of a check
-   * from that time may be outdated when it arrives.
-   */
-  isCreditedSince(hashLo: number, askedMs: number): boolean {
-    return (this.#creditedMs[this.#slotOf(hashLo)] as number) >= askedMs
-  }
-
-  /**
-   * Called when tokens of the key were given back: it may be allowed again, whichever of its limits
-   * had refused it.
-   */
-  delete(rule: string, hashHi: number, hashLo: number, nowMs: number): void {
-    this.#creditedMs[this.#slotOf(hashLo)] = nowMs
-    const slot = this.#slots[this.#slotOf(hashLo)]
-    if (slot?.hashLo !== (hashLo | 0) || slot.hashHi !== (hashHi | 0)) return
-    if (ruleOfLimitsName(slot.rule) !== ruleOfLimitsName(rule)) return
-    this.#slots[this.#slotOf(hashLo)] = undefined
-  }
-
-  clear(): void {
-    this.#slots.fill(undefined)
-  }
-
-  get(
-    rule: string,
-    hashHi: number,
-    hashLo: number,
-    cost: number,
-    nowMs: number,
-  ): Refusal | undefined {
-    const slot = this.#slots[this.#slotOf(hashLo)]
-    if (slot === undefined || slot.hashLo !== (hashLo | 0)) return undefined
-    if (slot.hashHi !== (hashHi | 0)) return undefined
-    if (slot.rule !== rule || nowMs >= slot.expiresAtMs) return undefined
-    if (slot.cost === cost) return slot
-    // A smaller check may be allowed, and then the refused one has to wait longer.
-    if (cost > 0 && cost < slot.cost) this.#slots[this.#slotOf(hashLo)] = undefined
-    return undefined
-  }
-
-  #slotOf(hashLo: number): number {
-    return hashLo & (this.#slots.length - 1)
-  }
 }

@@ -2,6 +2,7 @@ import type {
   Answer,
   BackendCheck,
   CounterAdjustment,
+  Recollection,
   Rejection,
 } from '../../core/limiter/check.ts'
 
@@ -19,6 +20,8 @@ export interface LimiterBackend {
   /** With `after`, the adjustment and all later requests of its key wait for that result. */
   adjust(action: CounterAdjustment, request: WithFormerKey, after?: Promise<unknown>): BackendResult
 }
+
+export type Recall = (request: WithFormerKey) => Recollection
 
 /**
  * Work that asks the backend several times. It is written like an async function, with `yield*` in

@@ -23,12 +23,14 @@ export function blockRequest({ consequence, check }: RuleSteps): BackendCheck | 
   return rule === undefined ? undefined : { rule, key, cost: 1, timeoutMs }
 }
 
-/** Finds out which rules have blocked their keys. */
+/** Finds out which rules have blocked their keys. A block is repeated like a refusal, but its absence is not. */
 export function* findBlocks(rules: readonly RuleSteps[], runner: StepRunner): Flow<void> {
   const states = yield* allOf<CounterResult | undefined>(
     rules.map((rule) => {
       const request = blockRequest(rule)
-      return request && runner.ask(request, 0)
+      if (request === undefined) return undefined
+      const known = runner.recall(rule, { ...request, cost: 0 })
+      return typeof known === 'object' && isBlocked(known) ? known : runner.ask(request, 0)
     }),
   )
   for (const [at, rule] of rules.entries()) {

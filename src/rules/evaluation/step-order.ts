@@ -127,7 +127,7 @@ export class StepOrder {
     if (first === undefined) return
     for (const step of rules.flatMap((rule) => (rule.isEnforced ? rule.steps : [])))
       if (step.request.cost === 0) this.#askFirstAndLast(step)
-    if (scarce.length === 1 && moveToEnd(first, steps)) return
+    if (scarce.length === 1 && takesAlone(first, steps)) return
     for (const { step, key } of steps) if (key.decider !== 'prepaid') this.#addProbe(step)
     this.#unordered.push(steps)
   }
@@ -209,12 +209,17 @@ function lacksTime({ key, step }: EstimatedStep): boolean {
   return key.decider === 'distant' && timeoutMs < DISTANT_TIMEOUT_MS_MIN
 }
 
-/** Returns whether the step can come after those of all other rules. Then it needs no probes. */
-function moveToEnd({ step, rule }: EstimatedStep, steps: readonly EstimatedStep[]): boolean {
+/**
+ * Returns whether the only scarce step can come after those of all other rules. Then it needs no probes.
+ * In a flood it comes first: it refuses most checks, and the other steps would give their tokens back.
+ */
+function takesAlone({ step, rule }: EstimatedStep, steps: readonly EstimatedStep[]): boolean {
   const round = step.round === ROUND.ordinary ? ROUND.late : step.round
-  const isLast = steps.every((other) => other.rule === rule || other.step.round < round)
-  if (isLast) step.round = round
-  return isLast
+  const others = steps.filter((other) => other.rule !== rule)
+  if (others.some((other) => other.step.round >= round)) return false
+  const isFlood = step.wasRefused && !others.some((other) => other.step.wasRefused)
+  step.round = isFlood && round === ROUND.late ? ROUND.contested : round
+  return true
 }
 
 /** Without a probe or counts, a key may have no tokens, unless its owner gives them in advance. */

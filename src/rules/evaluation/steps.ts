@@ -1,5 +1,11 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
-import type { Answer, CheckRequest, Receipt, Rejection } from '../../core/limiter/check.ts'
+import type {
+  Answer,
+  CheckRequest,
+  Receipt,
+  Recollection,
+  Rejection,
+} from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { Matched } from '../book/find-limits.ts'
 import type { Consequence } from '../definition.ts'
@@ -9,6 +15,7 @@ import {
   type CounterResult,
   type Flow,
   type LimiterBackend,
+  type Recall,
   type WithFormerKey,
 } from './backend.ts'
 import { strictest } from './combined-answer.ts'
@@ -33,6 +40,8 @@ export class Step {
   exceedsBurst = false
   /** Whether the cost counts even if it is refused. */
   isSpent = false
+  /** Whether the wait of an earlier refusal has just ended. */
+  wasRefused = false
   /** When the step takes its tokens; see `StepOrder`. */
   round = 0
 
@@ -86,6 +95,7 @@ export class RuleSteps {
       Object.assign(answer, { limitStates: answers.flatMap((one) => one.limitStates ?? []) })
     if (block === undefined) return answer
     return refusalOf(answer, Math.max(answer.retryAfterMs, block.resetMs), {
+      decidedBy: block.decidedBy === 'cache' ? 'cache' : answer.decidedBy,
       remaining: 0,
       resetMs: Math.max(answer.resetMs, block.resetMs),
     })
@@ -97,11 +107,22 @@ export class StepRunner {
   readonly backend: LimiterBackend
   readonly #nowMs: () => number
   readonly #startMs: number
+  readonly #recall: Recall | undefined
 
-  constructor(backend: LimiterBackend, nowMs: () => number) {
+  /** Without `recall`, each question goes to its counter. */
+  constructor(backend: LimiterBackend, nowMs: () => number, recall?: Recall) {
     this.backend = backend
     this.#nowMs = nowMs
     this.#startMs = nowMs()
+    this.#recall = recall
+  }
+
+  /** What this node knows about a question of the rule. Some checks need the state at this moment. */
+  recall({ check, steps }: RuleSteps, request: WithFormerKey): Recollection {
+    const { needsOwner, maxWaitMs, account } = check.request
+    const asksForUsage = account !== undefined && account.usage !== 'no'
+    if (needsOwner || maxWaitMs !== undefined || asksForUsage || steps[0]?.isSpent) return undefined
+    return this.#recall?.(request)
   }
 
   /** Asks one counter. An earlier question of the same check has used some of its `timeoutMs`. */
@@ -143,11 +164,11 @@ export class StepRunner {
     }
     for (const step of probing) step.result = results[at++]
     const full = probing.filter(lacksRoom)
-    if (full.length > 0) yield* this.#findWaitingTimes(full)
+    if (full.length > 0) yield* this.findWaitingTimes(full)
   }
 
   /** Only the refusal of the real cost has the exact waiting time. */
-  *#findWaitingTimes(full: readonly Step[]): Flow<void> {
+  *findWaitingTimes(full: readonly Step[]): Flow<void> {
     const results = yield* allOf<CounterResult>(
       full.map((step) => {
         return step.exceedsBurst ? excessRefusal(step) : this.#take(step)

@@ -1,7 +1,14 @@
 import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import type { LimitPolicy } from '../../core/limiter/policy.ts'
 import type { RuleBook } from '../book/rule-book.ts'
-import { allOf, type CounterResult, type Flow, type LimiterBackend, run } from './backend.ts'
+import {
+  allOf,
+  type CounterResult,
+  type Flow,
+  type LimiterBackend,
+  type Recall,
+  run,
+} from './backend.ts'
 import { combineRules, toRuleAnswer } from './combined-answer.ts'
 import { confirmGrants } from './confirm-grants.ts'
 import { correctedCounters } from './corrected-counters.ts'
@@ -14,6 +21,8 @@ import {
   punish,
   type ResetCounter,
 } from './deny-actions.ts'
+import { formerRequest } from './former-keys.ts'
+import { findKnownRefusals, recallRoom } from './known-refusals.ts'
 import type { RuleAnswer, RuleCheckResult } from './rule-answer.ts'
 import { type EstimateKey, OpenCosts, ROUNDS, StepOrder } from './step-order.ts'
 import { type CountedCheck, RuleSteps, refusalOf, Step, StepRunner } from './steps.ts'
@@ -76,6 +85,8 @@ export interface VerdictMakerDependencies {
   readonly resets?: ResetCounter | undefined
   /** Not needed if all answers are immediate. */
   readonly estimate?: EstimateKey | undefined
+  /** Not needed if all answers are immediate. */
+  readonly recall?: Recall | undefined
 }
 
 /** A group while it is decided. */
@@ -126,14 +137,14 @@ export class VerdictMaker {
 
   *#decide(groups: readonly CheckGroup[], options: VerdictOptions): Flow<Verdict> {
     const { backend, nowMs, resets } = this.#dependencies
-    const runner = new StepRunner(backend, nowMs)
+    // A check that is held or repeated must see tokens as soon as they are there.
+    const isRepeated = options.isProbe || options.isProvisional
+    const runner = new StepRunner(backend, nowMs, isRepeated ? undefined : this.#recall)
     for (const { checks } of groups) {
       if (checks.some(hasOpenGrants)) yield* confirmGrants(checks.filter(hasOpenGrants), runner)
     }
     const trials = groups.map((group) => this.#begin(group, groups.length > 1))
-    // `flatMap` would take as long as a decision.
-    const rules: RuleSteps[] = []
-    for (const trial of trials) for (const rule of trial.rules) rules.push(rule)
+    const rules = rulesOf(trials)
     const hasCost = rules.some(
       ({ check, isEnforced }) => check.request.cost > 0 && (isEnforced || rules.length === 1),
     )
@@ -142,7 +153,11 @@ export class VerdictMaker {
     if (rules.some(({ consequence }) => consequence?.block !== undefined)) {
       yield* findBlocks(rules, runner)
     }
-    const order = this.#orderSteps(trials, rules, options)
+    yield* findKnownRefusals(rules, runner)
+    // A group that is already refused takes no tokens, so its steps need no order.
+    const isUndoneAlready = undoesAll()
+    const open = trials.filter((trial) => !isLost(trial, isUndoneAlready))
+    const order = this.#orderSteps(open, options)
     try {
       if (order.needsProbes) {
         yield* order.probe(runner)
@@ -150,7 +165,7 @@ export class VerdictMaker {
       }
       for (const round of ROUNDS) {
         if (!rules.some(({ steps }) => steps.some((step) => step.round === round))) continue
-        const { taking, probing } = planRound(round, trials, options, undoesAll())
+        const { taking, probing } = planRound(round, trials, options, undoesAll(), runner)
         if (taking.length + probing.length > 0) yield* runner.run(taking, probing)
         if (hasCost) for (const rule of rules) refuseLongDelays(rule)
       }
@@ -183,12 +198,15 @@ export class VerdictMaker {
     return { results: trials.map(resultOf), isUndone, rules, undo }
   }
 
-  #orderSteps(
-    trials: readonly Trial[],
-    rules: readonly RuleSteps[],
-    options: VerdictOptions,
-  ): StepOrder {
+  /** A request that also counts under a former key has two answers. */
+  readonly #recall: Recall = (request) => {
+    const { book, recall } = this.#dependencies
+    return formerRequest(book, request) === undefined ? recall?.(request) : undefined
+  }
+
+  #orderSteps(trials: readonly Trial[], options: VerdictOptions): StepOrder {
     const { estimate } = this.#dependencies
+    const rules = rulesOf(trials)
     const order = new StepOrder(rules, this.#openCosts, options.isLikelyRefused)
     if (estimate === undefined || options.isProbe || rules.length < 2) return order
     if (rules[0]?.check.request.account?.usage === 'also')
@@ -320,6 +338,17 @@ function isUndoneWithOthers({ group }: Trial, isUndone: boolean): boolean {
   return isUndone && group.countsExcess !== 'always'
 }
 
+function isLost(trial: Trial, isUndone: boolean): boolean {
+  return isUndoneWithOthers(trial, isUndone) || isRefused(trial)
+}
+
+/** `flatMap` would take as long as a decision. */
+function rulesOf(trials: readonly Trial[]): RuleSteps[] {
+  const rules: RuleSteps[] = []
+  for (const trial of trials) for (const rule of trial.rules) rules.push(rule)
+  return rules
+}
+
 function isAboveBurst({ code }: Rejection, { cost }: CheckRequest): boolean {
   return code === 'invalid_cost' && Number.isSafeInteger(cost) && cost > 0
 }
@@ -333,16 +362,20 @@ function planRound(
   trials: readonly Trial[],
   { isProbe }: VerdictOptions,
   isUndone: boolean,
+  runner: StepRunner,
 ): { readonly taking: Step[]; readonly probing: Step[] } {
   const taking: Step[] = []
   const probing: Step[] = []
   for (const trial of trials) {
-    const isLost = isProbe === true || isUndoneWithOthers(trial, isUndone) || isRefused(trial)
+    const takesNothing = isProbe === true || isLost(trial, isUndone)
     for (const rule of trial.rules) {
       for (const step of rule.steps) {
         if (step.round !== round) continue
-        if (!isLost && !rule.isRefused && !step.exceedsBurst) taking.push(step)
-        else if (step.result === undefined) probing.push(step)
+        if (!takesNothing && !rule.isRefused && !step.exceedsBurst) taking.push(step)
+        else {
+          step.result ??= recallRoom(rule, step, runner)
+          if (step.result === undefined) probing.push(step)
+        }
       }
     }
   }

@@ -271,6 +271,10 @@ export class Checks {
       resets: this.#resets,
       validate: (request) => driver.core.validate(request),
       estimate: (request) => driver.core.estimate(request, driver.timeMs()),
+      recall: (request) => {
+        const known = driver.core.recall(request, driver.timeMs())
+        return known && driver.ordered.mustWait(request) ? undefined : known
+      },
       areRulesDiffering: () => driver.core.replica.peerMetadata.areRulesDiffering,
       isOutsideCluster: () => {
         const { refusals, seedContact } = driver.core.replica

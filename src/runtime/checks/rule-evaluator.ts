@@ -4,7 +4,7 @@ import { validateAdjustment } from '../../core/limiter/check-validation.ts'
 import type { KnownLimits, Matched } from '../../rules/book/find-limits.ts'
 import type { MissingKey, RuleBook } from '../../rules/book/rule-book.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import type { LimiterBackend } from '../../rules/evaluation/backend.ts'
+import type { LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import { withFormerKeys } from '../../rules/evaluation/former-keys.ts'
@@ -46,6 +46,7 @@ export interface RuleEvaluatorDependencies {
   readonly nowMs: () => number
   readonly resets?: ResetCounter
   readonly estimate?: EstimateKey
+  readonly recall?: Recall
 }
 
 /** A check names one rule or several, or has the facts of a request, from which the rules choose. */

@@ -7,6 +7,9 @@ const ENTRIES = [0, 2]
 const GOSSIP_MS = 1_200
 const USER = { limits: [{ rate: '10/d' }] }
 
+/** The owner of the user's key. If the asked node knew that the user is refused, the team would take nothing. */
+const otherThan = (entry: number) => 2 - entry
+
 /** Before and after the owner executes each of the first two forwards. */
 function pausesOf(forMs: number): Pause[] {
   return [1, 2].flatMap((atForward) =>
@@ -45,9 +48,9 @@ describe('a refused check takes nothing and gives nothing while the owner of the
       { limits: [limit] },
       USER,
     )
-    const user = stepOf('user', 0, 10)
-    await cluster.check(user)
     for (const entry of ENTRIES) {
+      const user = stepOf('user', otherThan(entry), 10)
+      await cluster.check(user)
       const adjust = vi.spyOn(cluster.node(entry).driver, 'adjust')
       for (const pause of pausesOf(forMs)) {
         const team = stepOf('team', OWNER, 10)
@@ -69,7 +72,7 @@ describe('a refused check takes nothing and gives nothing while the owner of the
         { limits: [bucket], on_partition: 'open' },
         USER,
       )
-      const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', 0, 10)]
+      const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', otherThan(entry), 10)]
       await cluster.check(user)
       planPause(cluster.node(OWNER), { forMs: 900, atForward: 1 })
       await cluster.until(isAllowed('all', [team, user], entry))
@@ -85,7 +88,7 @@ describe('a refused check takes nothing and gives nothing while the owner of the
       { limits: [bucket], on_partition: 'open' },
       USER,
     )
-    const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', 0, 10)]
+    const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', otherThan(0), 10)]
     await cluster.check(user)
     await cluster.check({ ...team, cost: 70 })
     planPause(cluster.node(OWNER), { forMs: 60_000, atForward: 2 })
@@ -104,7 +107,7 @@ describe('a refused check takes nothing and gives nothing while the owner of the
         { limits, on_partition: 'open' },
         USER,
       )
-      const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', 0, 10)]
+      const [team, user] = [stepOf('team', OWNER, 10), stepOf('user', otherThan(0), 10)]
       await cluster.check(user)
       await cluster.pause(10_000 - (Date.now() % 10_000) - 50)
       planPause(cluster.node(OWNER), { forMs, atForward: 2 })

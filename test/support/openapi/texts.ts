@@ -120,7 +120,7 @@ const FIELD_TEXTS: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     resetMs: 'the time until the whole burst is available, if no more tokens are taken',
     reason: 'see http.md',
     decidedBy:
-      'owner: the owner of the key; replica: a fallback for it; region: the holder in this region. Or the asked node: at_once within the overshoot of the rule, lease with leased tokens, cache from an earlier refusal, local alone',
+      'owner: the owner of the key; replica: a fallback for it; region: the holder in this region. Or the asked node: at_once within the overshoot of the rule, lease with leased tokens, cache from an earlier answer, local alone',
     consistency:
       'bounded: exact except for the overshoot of the rule; degraded: a fallback decided; partitioned: members that may be alive, or all seeds, are unreachable',
     overshootBound: 'how many tokens above the limit can be admitted at worst; not a measurement',
