@@ -31,15 +31,14 @@ export class RememberedRefusals {
       const isKept = node !== refusal.node || maxWaitMs !== undefined || drains
       refusal.isOutdated ||= isUsed && (reply.allowed || drains) && isKept
     }
-    if (reply.reason !== 'under_limit') this.noteRefusal(steps, node, reply.atMs)
+    // A refused check also repeats the answer to an earlier step with cost 0.
+    const isRemembered = reply.reason !== 'under_limit' || steps.some(({ cost }) => cost === 0)
+    if (isRemembered) this.noteRefusal(steps, node, reply.atMs)
   }
 
-  /** The owner decides each check of a rule with `block`. */
   noteRefusal(steps: readonly KeyStep[], node: number, { min, max }: Range): void {
     const times = { untilMs: max + REMEMBERED_MS, tookMs: max - min }
-    for (const { key } of steps.filter((step) => step.key.rule.block === undefined)) {
-      this.#refusals.push({ key, node, ...times, isOutdated: false })
-    }
+    for (const { key } of steps) this.#refusals.push({ key, node, ...times, isOutdated: false })
   }
 
   /**
