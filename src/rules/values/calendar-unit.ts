@@ -43,6 +43,7 @@ export function calendarWindowMs(name: string): number {
 
 /** Compares the offsets in all months, because some zones change their clocks for one month only. */
 function changesClocks(timeZone: string): boolean {
+  if (timeZone === UTC) return false
   const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
   const offsets = Array.from({ length: 12 }, (_, month) => {
     const parts = format.formatToParts(Date.UTC(2025, month, 15))

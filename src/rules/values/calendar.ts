@@ -25,7 +25,8 @@ export const timeZones = {
   has(name: string): boolean {
     // `Intl` also accepts an offset such as +02:00, which is no zone.
     if (!/^[A-Za-z][ -~]*$/.test(name)) return false
-    if (VALID_ZONES.has(name.toLowerCase())) return true
+    // The first `DateTimeFormat` of a process takes 8 MB.
+    if (name === UTC || VALID_ZONES.has(name.toLowerCase())) return true
     try {
       new Intl.DateTimeFormat('en', { timeZone: name })
     } catch {
