@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { build } from 'rolldown'
 import { minifySync } from 'rolldown/utils'
+import { lazyLibraries, withoutUnusedParts } from './bundle-lazy.mjs'
 import { builtins, NO_MODULE_CACHE, replacedModules, withoutLookups } from './bundle-portable.mjs'
 import { compiledValidators } from './bundle-validators.mjs'
 import { replaceFiles } from './replace-files.mjs'
@@ -18,24 +19,26 @@ const folder = resolve(root, 'dist/bin')
 const FONT = join(root, 'node_modules/@fontsource/inter')
 
 /**
- * An `import` of this module reads all that it exports, and so it loads the WebSocket client of Node,
- * which takes longer than the module itself.
+ * An `import` of these modules reads all that they export, and so it loads what they leave for later: the
+ * WebSocket client, the root certificates, Web Crypto, the streams of the terminal.
  */
-const http = {
-  name: 'http',
+const EAGER_IMPORT =
+  /^import (\{[^}]*\}|[\w$]+) from "(?:node:)?(http|tls|crypto|fs|util|process)";$/gm
+const lazyExports = {
+  name: 'lazy-exports',
   renderChunk: (code) =>
-    code.replace(/^import (\{[^}]*\}) from "node:http";$/gm, (_, names) => {
-      return `const ${names.replaceAll(' as ', ': ')} = process.getBuiltinModule("node:http");`
+    code.replace(EAGER_IMPORT, (_, names, module) => {
+      return `const ${names.replaceAll(' as ', ': ')} = globalThis.process.getBuiltinModule("node:${module}");`
     }),
 }
 
-/** V8 keeps the source text of a file, and needs two bytes for each character if one of them does. */
+/** V8 keeps the source text of a file, in two bytes for each character unless all of them are ASCII. */
 const oneByte = {
   name: 'one-byte',
   generateBundle(_options, bundle) {
     const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
     for (const file of Object.values(bundle)) {
-      if (file.type === 'chunk') file.code = file.code.replace(/[\u0100-\uffff]/g, escaped)
+      if (file.type === 'chunk') file.code = file.code.replace(/[\u0080-\uffff]/g, escaped)
     }
   },
 }
@@ -81,7 +84,15 @@ const builtIn = replacedModules({
   'src/base/release.ts': `export const currentRelease = () => '${manifestIn(root).version}'`,
   'src/protocols/http/routes/insight/page-files.ts': `export const PAGE_FILES = ${JSON.stringify(pageFiles())}`,
 })
-const plugins = [http, builtins, withoutLookups, builtIn, compiledValidators(forNode)]
+const plugins = [
+  lazyExports,
+  builtins,
+  withoutLookups,
+  lazyLibraries,
+  withoutUnusedParts,
+  builtIn,
+  compiledValidators(forNode),
+]
 
 /** Nodes keep their source text in memory, and editors read the comments of the types. */
 const comments = { jsdoc: false }

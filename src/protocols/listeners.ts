@@ -33,14 +33,14 @@ const NOBODY: DataAccess = {
 
 /** The node's servers: one for each address. */
 export class Listeners {
-  readonly app: FastifyInstance
-  readonly admin: FastifyInstance
   readonly #dependencies: ProtocolDependencies
   readonly #options: ListenersOptions
   readonly #credentials: Credentials
   readonly #listeningServers: FastifyInstance[] = []
   readonly #protocolServers: ProtocolServer[] = []
   readonly #addressesForChecks: string[] = []
+  #app: FastifyInstance | undefined
+  #admin: FastifyInstance | undefined
   #isClosed = false
 
   constructor(
@@ -51,8 +51,17 @@ export class Listeners {
     this.#dependencies = dependencies
     this.#options = options
     this.#credentials = credentials
-    this.app = this.#buildDataServer(undefined)
-    this.admin = this.#buildAdminServer(undefined)
+  }
+
+  /** Both are built at their first use: most nodes inside an application never need Fastify. */
+  get app(): FastifyInstance {
+    this.#app ??= this.#buildDataServer(undefined)
+    return this.#app
+  }
+
+  get admin(): FastifyInstance {
+    this.#admin ??= this.#buildAdminServer(undefined)
+    return this.#admin
   }
 
   /** Each method adds a server, and returns its URL when it listens. */
@@ -246,9 +255,9 @@ export class Listeners {
   async close(): Promise<void> {
     this.#isClosed = true
     if (this.#addressesForChecks.length > 0) await delay(DRAIN_MS)
-    const servers = new Set([this.app, this.admin, ...this.#listeningServers])
+    const servers = new Set([this.#app, this.#admin, ...this.#listeningServers])
     await Promise.all([
-      ...[...servers].map((server) => closeServer(server)),
+      ...[...servers].map((server) => server && closeServer(server)),
       ...this.#protocolServers.map((server) => server.close()),
     ])
   }

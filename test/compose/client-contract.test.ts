@@ -358,11 +358,11 @@ async function play(calls: Case, form: 'sidecar' | 'embedded'): Promise<unknown[
   const events: string[] = []
   const log = pino({}, { write: (line) => void events.push(JSON.parse(line).event) })
   const clock = { nowMs: () => Date.UTC(2026, 2, 5) }
-  const servers = vi.spyOn(Shedding.prototype, 'addServer')
+  const runs = vi.spyOn(Shedding.prototype, 'countIn')
   const node = nodes.push(
     await createNode({ name: 'n1', rules: RULES, clock, log, cluster: false }),
   )
-  const shedding = servers.mock.contexts.at(-1) as Shedding
+  const shedding = runs.mock.contexts.at(-1) as Shedding
   let weir: Client = node
   if (form === 'sidecar') {
     const url = await node.listen('127.0.0.1:0')

@@ -185,7 +185,7 @@ function discardBodies(app: FastifyInstance): void {
 }
 
 /** Shared by all servers of the process, because it caches the validator of each schema. */
-const buildEagerValidator = AjvCompiler()
+let buildEagerValidator: ReturnType<typeof AjvCompiler> | undefined
 
 /**
  * Compilers that wait until a route is used for the first time. Most routes are for operators, who
@@ -199,6 +199,7 @@ const LAZY_COMPILERS: {
   readonly buildSerializer: SerializerFactory
 } = {
   buildValidator(...options) {
+    buildEagerValidator ??= AjvCompiler()
     const compile = buildEagerValidator(...options)
     return (route) => {
       let compiled: ValidateFunction | undefined

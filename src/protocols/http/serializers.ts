@@ -4,8 +4,10 @@ import {
   SerializerSelector,
 } from '@fastify/fast-json-stringify-compiler'
 
-const buildCompiler = SerializerSelector()
-const compile = buildCompiler({})
+type BuildCompiler = ReturnType<typeof SerializerSelector>
+
+/** Created at its first use, because that loads the library. */
+let compile: ReturnType<BuildCompiler> | undefined
 const serializers = new WeakMap<object, Serializer>()
 
 /** Compiles the schema of a response once, for all routes and servers of the process. */
@@ -13,6 +15,7 @@ export function serializerOf(route: Partial<RouteDefinition>): Serializer {
   const schema = route.schema as object
   let serializer = serializers.get(schema)
   if (serializer === undefined) {
+    compile ??= SerializerSelector()({})
     serializer = compile(route as RouteDefinition)
     serializers.set(schema, serializer)
   }
@@ -24,8 +27,8 @@ export function serializerOf(route: Partial<RouteDefinition>): Serializer {
  * `$ref` then means something else in each scope, so its serializers are not shared.
  */
 export function serializerCompilerOf(
-  ...[sharedSchemas, options]: Parameters<typeof buildCompiler>
+  ...[sharedSchemas, options]: Parameters<BuildCompiler>
 ): (route: RouteDefinition) => Serializer {
   const hasSharedSchemas = Object.keys(Object(sharedSchemas)).length > 0
-  return hasSharedSchemas ? buildCompiler(sharedSchemas, options) : serializerOf
+  return hasSharedSchemas ? SerializerSelector()(sharedSchemas, options) : serializerOf
 }

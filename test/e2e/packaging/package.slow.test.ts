@@ -152,6 +152,20 @@ describe('the packed package', () => {
     expect(stdout, stderr).toBe('0\n0\n0\n0\n0\n900\n'.repeat(2))
   })
 
+  test('runs Fastify and the unused parts of prom-client only on demand', () => {
+    // Each of these libraries loads a module of Node that a node does not need otherwise.
+    const program = `import { createNode } from 'weir'
+      const loaded = () => ['http2', 'v8'].filter((name) => process.moduleLoadList.includes('NativeModule ' + name))
+      const rules = [{ name: 'r', limits: [{ rate: '1/s' }] }]
+      const node = await createNode({ rules, cluster: { listen: '127.0.0.1:0' } })
+      await node.check({ rule: 'r', key: 'a' })
+      console.log(loaded().join())
+      console.log((await node.app.inject('/metrics')).statusCode, loaded().join())
+      await node.close()`
+    const { stdout, stderr } = node(['--input-type=module', '--eval', program])
+    expect(stdout, stderr).toBe('\n200 http2\n')
+  })
+
   test('type-checks in a strict program', () => {
     const imports = modules.map(
       ({ specifier }, index) => `export * as m${index} from '${specifier}'`,
