@@ -16,6 +16,15 @@ import { DECISION_INPUTS, ROUTINE } from './scheduler/tick-schedule.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK, SWEEP_TICKS_MIN } from './timing.ts'
 import type { LinkChange } from './transport.ts'
 
+/** These messages change who decides only through the standing of a member. */
+const FREQUENT: ReadonlySet<string> = new Set<Message['type']>([
+  'forward',
+  'reply',
+  'heartbeat',
+  'gossip',
+  'overshoot-sync',
+])
+
 /**
  * The cluster side of one node: it passes each input to its `ReplicaParts`. It does no I/O.
  *
@@ -41,6 +50,9 @@ export class Replica {
   readonly budget: ReplicaParts['budget']
   readonly evidenceSources: ReplicaParts['evidenceSources']
   readonly lostCopies: ReplicaParts['lostCopies']
+  readonly tickSchedule: ReplicaParts['tickSchedule']
+  /** Rises with each input that may change who decides, or by which share. See `steadyUntilMs`. */
+  version = 0
   readonly #parts: ReplicaParts
   readonly #messageHandler: MessageHandler
   readonly #peerObservers: readonly PeerObserver[]
@@ -69,6 +81,10 @@ export class Replica {
     this.budget = parts.budget
     this.evidenceSources = parts.evidenceSources
     this.lostCopies = parts.lostCopies
+    this.tickSchedule = parts.tickSchedule
+    this.membership.onStandingChanged = () => {
+      this.version += 1
+    }
     this.#peerObservers = peerObserversOf(parts)
     const expel = (peer: NodeId, atMs: number) => this.#expel(peer, atMs)
     this.#messageHandler = new MessageHandler(parts, options.allowedPeers, expel)
@@ -89,6 +105,19 @@ export class Replica {
     this.#detectStall(nowMs)
     if (hashHi !== undefined && requestRouter.holdsKey(hashHi)) return false
     return !ownershipTransfer.isPending
+  }
+
+  /**
+   * A node is steady while it reaches all members, and nothing waits for counts. Until this time, it stays so
+   * unless `version` rises. Returns `nowMs` if the node is not steady.
+   */
+  steadyUntilMs(nowMs: number): number {
+    const { membership, ownershipTransfer, awaitedKeys, tickSchedule } = this.#parts
+    const isWhole =
+      membership.self.state === 'active' &&
+      membership.unreachable(nowMs).size + this.seedContact.unreached + this.refusals.rivals === 0
+    if (!isWhole || ownershipTransfer.isPending || awaitedKeys.mayLackKeys()) return nowMs
+    return Math.min(membership.standingsEndMs, tickSchedule.dueMs + STALL_MS)
   }
 
   /** Whether a decision of this key now would lack counts for which its checks usually wait. */
@@ -166,6 +195,7 @@ export class Replica {
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     if (!this.#isExpected(from, message)) return
+    if (!FREQUENT.has(message.type)) this.version += 1
     if (!ROUTINE.has(message.type)) this.#parts.tickSchedule.onInput(nowMs)
     this.#detectStall(nowMs)
     switch (message.type) {
@@ -388,6 +418,7 @@ export class Replica {
   }
 
   #recordActivity(nowMs: number): void {
+    this.version += 1
     const lateMs = nowMs - this.#parts.tickSchedule.dueMs
     const stallMs = this.#parts.tickSchedule.recordActivity(nowMs)
     if (stallMs > STALL_MS) this.#compensateStall(stallMs, lateMs, nowMs)

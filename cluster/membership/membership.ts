@@ -63,6 +63,7 @@ export class Membership {
   readonly rumours = new RumourQueue()
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
+  onStandingChanged: () => void = () => undefined
   #self: MemberRecord
   readonly #forgetAfterMs: number
   readonly #members = new Map<NodeId, Member>()
@@ -98,6 +99,7 @@ export class Membership {
       mode: this.mode,
       lastContactMs: (id) => this.failureDetector.lastContactMs(id),
       onSizeChanged: () => this.#onSizeChanged(),
+      onStandingChanged: () => this.onStandingChanged(),
     })
     this.ring = this.#roster.ring
     this.votes = this.#roster.votes
@@ -115,6 +117,11 @@ export class Membership {
 
   get ringChangedMs(): number {
     return this.ring.changedMs
+  }
+
+  /** No standing ends by itself before this time. */
+  get standingsEndMs(): number {
+    return this.#roster.nextEndMs
   }
 
   get records(): MemberRecord[] {

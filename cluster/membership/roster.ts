@@ -14,6 +14,7 @@ interface RosterDependencies {
   lastContactMs(id: NodeId): number | undefined
   /** The cluster has become large or small. */
   onSizeChanged(): void
+  onStandingChanged(): void
 }
 
 /**
@@ -45,6 +46,10 @@ export class Roster {
   absentSinceMs(nowMs: number): ReadonlyMap<NodeId, number> {
     if (nowMs >= this.#nextEndMs) this.#updateAll(nowMs)
     return this.#absentSinceMs
+  }
+
+  get nextEndMs(): number {
+    return this.#nextEndMs
   }
 
   /** As `absentSinceMs`, for one member and without ending any standing. */
@@ -144,6 +149,7 @@ export class Roster {
     include(this.#nodes, id, isNode)
     this.#dependencies.mode.setNodes(this.#nodes.size)
     this.followMode(nowMs)
+    this.#dependencies.onStandingChanged()
   }
 
   /** A forgotten member counts as little as one that has ended. */

@@ -68,17 +68,21 @@ export class AwaitedKeys {
     this.#fetched.add(hashHi)
   }
 
+  /** Whether all replicas of a key can be leaving. If not, it forgets the former fetches. */
+  mayLackKeys(): boolean {
+    const { membership, replicaSets } = this.#dependencies
+    const areMany = membership.leavingPeers().length >= replicaSets.replicationFactor
+    if (areMany && membership.mode.wasPartialSince(0)) return true
+    if (this.#fetched.size > 0) this.#fetched.clear()
+    if (this.#unanswered.size > 0) this.#unanswered.clear()
+    return false
+  }
+
   /** The former replicas of a key, if all of them are leaving and it is not fetched yet. */
   #sourcesOf(hashHi: number): readonly NodeId[] | undefined {
+    if (!this.mayLackKeys() || this.#fetched.has(hashHi)) return undefined
     const { membership, replicaSets } = this.#dependencies
-    const leaving = membership.leavingPeers()
-    if (leaving.length < replicaSets.replicationFactor || !membership.mode.wasPartialSince(0)) {
-      if (this.#fetched.size > 0) this.#fetched.clear()
-      if (this.#unanswered.size > 0) this.#unanswered.clear()
-      return undefined
-    }
-    if (this.#fetched.has(hashHi)) return undefined
-    const former = membership.ring.including('leaving', leaving)
+    const former = membership.ring.including('leaving', membership.leavingPeers())
     const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)
     return replicas.some((id) => membership.placement.has(id)) ? undefined : replicas
   }

@@ -155,7 +155,7 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a side of a split admits at once although it has only a share',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot.ts',
+        file: 'src/core/node/overshoot/overshoot-way.ts',
         find: 'limitFraction(share.limit) < 1',
         replace: 'false',
       },
@@ -227,7 +227,7 @@ export const OVERSHOOT: readonly Defect[] = [
     breaks: 'a busy key seems unused at other nodes',
     edits: [
       {
-        file: 'src/core/node/overshoot/overshoot.ts',
+        file: 'src/core/node/overshoot/overshoot-way.ts',
         find: '(listed ?? UNUSED)',
         replace: 'UNUSED',
       },

@@ -17,7 +17,10 @@ import type { ModifierSource } from './modifier-source.ts'
 import { otherNodes } from './overshoot/caps.ts'
 import type { RemoteCheck } from './remote-decision-cache.ts'
 
-type AnswerConsistency = Pick<Answer, 'decidedBy' | 'consistency' | 'overshootBound' | 'weight'>
+export type AnswerConsistency = Pick<
+  Answer,
+  'decidedBy' | 'consistency' | 'overshootBound' | 'weight'
+>
 
 /** Builds the answer to a check: the decision, which node made it, and how exact it is. */
 export class AnswerBuilder {
@@ -62,55 +65,47 @@ export class AnswerBuilder {
     share?: LimitShare,
     isInexact = share !== undefined && this.#replica.lacksCounts(key.hi),
   ): Answer {
-    const policy = state.rule.limits[decision.limit] as LimitPolicy
-    const amongMembers = this.#consistency(
-      state,
-      decision,
-      decidedBy,
-      owner,
-      nowMs,
-      share,
-      isInexact,
-    )
-    const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
-    const consistency = this.#withOvershoot(ofFaults, state)
-    const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
-    const answer: Answer = {
-      type: 'answer',
-      allowed: decision.type === 'allowed',
-      rule: state.rule.name,
-      limit: policy.burst,
-      remaining: decision.remaining,
-      retryAfterMs: decision.type === 'refused' ? retryAfterMsOf(decision) : 0,
-      resetMs: decision.resetMs,
-      reason: decision.type === 'refused' ? decision.reason : 'under_limit',
-      decidedBy: consistency.decidedBy,
-      consistency: consistency.consistency,
-      overshootBound: consistency.overshootBound,
-      weight: consistency.weight,
-      owner: owner === this.#self.id ? this.#self.name : this.#nodeName(owner),
-      node: this.#self.name,
-      limitIndex: decision.limit,
-      delayMs: isDelayed ? decision.delayMs : undefined,
-    }
+    const isFallback = decidedBy === 'replica' || decidedBy === 'local'
+    const { id, name } = this.#self
+    const usedShare = share ?? limitShare(this.#replica, state, isFallback ? owner : id, nowMs)
+    const consistency = this.#consistency(state, decision, decidedBy, usedShare, isInexact, nowMs)
+    const ownerName = owner === id ? name : this.#nodeName(owner)
+    const answer = toAnswer(state, decision, consistency, ownerName, name)
     const takesTokens = action === 'check' && cost > 0 && decision.type === 'allowed'
     if (takesTokens && state.hasPermits) Object.assign(answer, { permit: true })
     const adapt = this.#modifiers.adaptationOf(state)
     return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }
 
+  /** It is the same for all keys. */
+  consistencyAtOnce(state: RuleState, share: LimitShare, nowMs: number): AnswerConsistency {
+    const admission = { type: 'allowed', limit: state.shownIndex } as const
+    return this.#consistency(state, admission, 'at_once', share, false, nowMs)
+  }
+
   #consistency(
     state: RuleState,
-    { limit, type }: Decision,
+    decision: Pick<Decision, 'type' | 'limit'>,
     decidedBy: DecidedBy,
-    owner: NodeId,
-    nowMs: number,
-    knownShare: LimitShare | undefined,
+    share: LimitShare,
     isInexact: boolean,
+    nowMs: number,
+  ): AnswerConsistency {
+    const policy = state.rule.limits[decision.limit] as LimitPolicy
+    const amongMembers = this.#amongMembers(state, decision, decidedBy, share, isInexact, nowMs)
+    const ofFaults = this.#withOtherClusters(amongMembers, policy, nowMs)
+    return state.hasOvershoot ? this.#withOvershoot(ofFaults, state) : ofFaults
+  }
+
+  #amongMembers(
+    state: RuleState,
+    { limit, type }: Pick<Decision, 'type' | 'limit'>,
+    decidedBy: DecidedBy,
+    share: LimitShare,
+    isInexact: boolean,
+    nowMs: number,
   ): AnswerConsistency {
     const isFallback = decidedBy === 'replica' || decidedBy === 'local'
-    const share =
-      knownShare ?? limitShare(this.#replica, state, isFallback ? owner : this.#self.id, nowMs)
     const policy = state.rule.limits[limit] as LimitPolicy
     // The counts of a fallback may be one gossip interval old.
     const isDegraded = isFallback || isInexact
@@ -118,13 +113,14 @@ export class AnswerBuilder {
     const hasAllotments = state.hasAllotments && this.#replica.regions.areKnown
     const ofAllotments = hasAllotments ? allotmentsOvershoot(tokenRate(policy)) : 0
     // Under `fair`, only a refusal shows that the key has the share.
-    const weight = limitFraction(share.limit, type === 'refused')
+    const hasAll = share.allMembersReachable && !isFallback
+    const weight = hasAll ? 1 : limitFraction(share.limit, type === 'refused')
     if (share.allMembersReachable) {
       return {
         decidedBy,
         consistency: isDegraded ? 'degraded' : 'exact',
         overshootBound: isDegraded ? policy.burst + ofAllotments : 0,
-        weight: isFallback ? weight : 1,
+        weight,
       }
     }
     return {
@@ -165,7 +161,6 @@ export class AnswerBuilder {
 
   /** Even the owner does not know what its peers have just admitted. A node without peers does. */
   #withOvershoot(known: AnswerConsistency, state: RuleState): AnswerConsistency {
-    if (!state.hasOvershoot) return known
     const isExact = known.consistency === 'exact'
     if (isExact && this.#replica.membership.linkCount === 0) return known
     const overshoot = overshootAmong(state.overshootLimits, otherNodes(this.#replica.membership))
@@ -187,6 +182,35 @@ export class AnswerBuilder {
     const reachable = this.#replica.reachability.reachableAsOwner(nowMs)
     const { isLarge } = this.#replica.membership.mode
     return overshootBound(policy, reachable, tokenRate(limit), this.#gossipIntervalMs, isLarge)
+  }
+}
+
+/** `owner` and `node` are names. */
+export function toAnswer(
+  state: RuleState,
+  decision: Decision,
+  consistency: AnswerConsistency,
+  owner: string,
+  node: string,
+): Answer {
+  const isDelayed = decision.type === 'allowed' && (state.isShaping || decision.delayMs > 0)
+  return {
+    type: 'answer',
+    allowed: decision.type === 'allowed',
+    rule: state.rule.name,
+    limit: (state.rule.limits[decision.limit] as LimitPolicy).burst,
+    remaining: decision.remaining,
+    retryAfterMs: decision.type === 'refused' ? retryAfterMsOf(decision) : 0,
+    resetMs: decision.resetMs,
+    reason: decision.type === 'refused' ? decision.reason : 'under_limit',
+    decidedBy: consistency.decidedBy,
+    consistency: consistency.consistency,
+    overshootBound: consistency.overshootBound,
+    weight: consistency.weight,
+    owner,
+    node,
+    limitIndex: decision.limit,
+    delayMs: isDelayed ? decision.delayMs : undefined,
   }
 }
 

@@ -19,7 +19,9 @@ export interface CountedCheck extends RemoteCheck {
   readonly trace: TraceContext | undefined
   readonly modifiers: CheckModifiers | undefined
   readonly account: Account | undefined
-  readonly atLimitForMs: number | undefined
+  readonly needsOwner: boolean | undefined
+  /** It is set when the check is forwarded. */
+  atLimitForMs: number | undefined
   readonly waitedMs?: number
 }
 

@@ -1,4 +1,3 @@
-import type { ClusterEvent, FallbackReason } from '../../../cluster/event.ts'
 import { EARLY_FLUSH_BURST_SHARE } from '../../../cluster/gossip/gossip-schedule.ts'
 import { CLOCK_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import type { Action, Message, TraceContext } from '../../../cluster/message.ts'
@@ -6,7 +5,7 @@ import { type CompletedCheck, type Effects, NO_EFFECTS } from '../../../cluster/
 import type { Random } from '../../../cluster/random.ts'
 import { Replica } from '../../../cluster/replica.ts'
 import type { ReplicaDependencies } from '../../../cluster/replica-options.ts'
-import { type Deadline, NO_TRIED_NODES } from '../../../cluster/routing/in-flight-check.ts'
+import type { Deadline } from '../../../cluster/routing/in-flight-check.ts'
 import type { LinkChange } from '../../../cluster/transport.ts'
 import {
   COUNT_NUMBERS_MAX,
@@ -19,7 +18,6 @@ import type {
   Answer,
   BackendCheck,
   CounterAdjustment,
-  DecidedBy,
   HashedCheckRequest,
   KeyEstimate,
   Recollection,
@@ -34,24 +32,25 @@ import type { KeyHash } from '../limiter/key-hash.ts'
 import { Limiter } from '../limiter/limiter.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import { asksForUsage, usageAfter, withUsage } from './account.ts'
 import { Allotments } from './allotments/allotments.ts'
-import { AnswerBuilder, inRegionBy } from './answer-builder.ts'
+import { RegionWay } from './allotments/region-way.ts'
+import { AnswerBuilder } from './answer-builder.ts'
 import { ClusterTime } from './cluster-time.ts'
 import { Compactor } from './compactor.ts'
-import { answerDeadline, type CountedCheck, recordDecider } from './counted-check.ts'
+import { answerDeadline, type CountedCheck } from './counted-check.ts'
 import { decideInFlight } from './decide-in-flight.ts'
-import { decideKey } from './decide-key.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { estimateKey } from './key-estimate.ts'
-import { limitShare } from './limit-share.ts'
 import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions } from './node-options.ts'
 import { Overshoot } from './overshoot/overshoot.ts'
+import { OvershootWay } from './overshoot/overshoot-way.ts'
+import { OwnerWay } from './owner/owner-way.ts'
 import { type LateAnswer, type PendingAnswer, PendingChecks } from './pending-checks.ts'
 import { recall } from './recall.ts'
 import { RemoteDecisionCache } from './remote-decision-cache.ts'
 import { Shutdown } from './shutdown.ts'
+import type { Way } from './way.ts'
 
 export type { PendingAnswer }
 
@@ -69,7 +68,7 @@ const NO_NODE_EFFECTS: NodeEffects = { ...NO_EFFECTS, answers: [] }
  * The methods are in the order in which a check passes them:
  *
  * 1. `check` finds the rule and hashes the key.
- * 2. `#decideOrForward` selects who decides. Unless that is another node, it returns the answer.
+ * 2. `#answer` passes it to the `Way` of its rule. Unless another node decides, that returns the answer.
  * 3. `drain` returns the answer to a forwarded check, after the other node has run `decideInFlight`.
  */
 export class Node {
@@ -86,8 +85,8 @@ export class Node {
   readonly #compactor: Compactor
   readonly #clusterTime: ClusterTime
   readonly #pendingChecks: PendingChecks
-  /** Events for the next `drain`. */
-  readonly #fallbacks: ClusterEvent[] = []
+  readonly #ownerWay: OwnerWay
+  #ways = new WeakMap<RuleState, Way>()
 
   constructor(options: CoreNodeOptions, random: Random, nowMs: number) {
     const { self, rules, gossipIntervalMs } = options
@@ -138,6 +137,11 @@ export class Node {
     this.#compactor = new Compactor(this.limiter, this.replica, options.compactAfterMs)
     this.#answerBuilder = new AnswerBuilder(self, this.replica, this.modifiers, gossipIntervalMs)
     this.#pendingChecks = new PendingChecks(this, this.#remoteDecisions, this.#answerBuilder)
+    this.#ownerWay = new OwnerWay(this, {
+      remoteDecisions: this.#remoteDecisions,
+      answerBuilder: this.#answerBuilder,
+      pendingChecks: this.#pendingChecks,
+    })
   }
 
   // 1. A client asks this node.
@@ -157,7 +161,7 @@ export class Node {
       timeoutMs === undefined
         ? this.replica.defaultDeadline(nowMs)
         : answerDeadline(timeoutMs, nowMs)
-    return this.#decideOrForward('check', state, state.hash(key), request, nowMs, deadline, trace)
+    return this.#answer('check', state, state.hash(key), request, nowMs, deadline, trace)
   }
 
   /** Returns the rejection that `check` would return. Decides and counts nothing. */
@@ -174,7 +178,7 @@ export class Node {
     const [key, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
     const isPrepaid =
       this.#remoteDecisions.hasLease(state, key, nowMs) ||
-      this.overshoot.wouldAdmit(state, key, request, nowMs)
+      this.admitsAtOnce(state, key, request, nowMs)
     return estimateKey(this.replica, isPrepaid, state, key, percent, nowMs)
   }
 
@@ -182,6 +186,15 @@ export class Node {
     const state = this.#findRule(request)
     if ('type' in state) return undefined
     return recall(this, this.#remoteDecisions, this.#answerBuilder, state, request, nowMs)
+  }
+
+  /** Whether `check` would admit this request by the `overshoot` of its rule. */
+  admitsAtOnce(state: RuleState, key: KeyHash, request: BackendCheck, askedMs: number): boolean {
+    const { cost, needsOwner, maxWaitMs, account, limits } = request
+    const owner = this.replica.membership.placement.owner(key.hi)
+    if (!state.hasOvershoot || needsOwner || maxWaitMs !== undefined || !owner) return false
+    const check = { state, key, cost, owner, hasOwnLimits: limits !== undefined, account, askedMs }
+    return new OvershootWay(this.#wayParts, state, this.#ownerWay).wouldAdmit(check)
   }
 
   /**
@@ -198,7 +211,7 @@ export class Node {
     if ('type' in state) return state
     const rejection = validateAdjustment(request)
     if (rejection !== undefined) return rejection
-    return this.#decideOrForward(action, state, state.hash(request.key), request, nowMs)
+    return this.#answer(action, state, state.hash(request.key), request, nowMs)
   }
 
   /** Checks or adjusts a key that is given by its hash. */
@@ -209,7 +222,7 @@ export class Node {
   ): Answer | PendingAnswer | Rejection {
     const state = this.limiter.rule(request.rule)
     if (state === undefined) return this.limiter.unknownRuleRejection(request.rule)
-    return this.#decideOrForward(action, state, request.key, request, nowMs)
+    return this.#answer(action, state, request.key, request, nowMs)
   }
 
   #findRule({ rule, limits }: BackendCheck): RuleState | Rejection {
@@ -219,9 +232,9 @@ export class Node {
     return this.limiter.ruleWithLimits(rule, limits) ?? tooManyLimitsRejection(rule)
   }
 
-  // 2. This node answers the check or forwards it.
+  // 2. The way of the rule answers the check or forwards it.
 
-  #decideOrForward(
+  #answer(
     action: Action,
     state: RuleState,
     key: KeyHash,
@@ -230,105 +243,48 @@ export class Node {
     deadline?: Deadline,
     trace?: TraceContext,
   ): Answer | PendingAnswer {
-    const { placement } = state.isPerRegion ? this.replica.regions : this.replica.membership
-    const owner = placement.owner(key.hi) ?? this.#id
-    const { cost, ageMs, isSettlement, needsOwner, receipt } = request
-    const modifiers = action === 'check' ? this.modifiers.ofRequest(state, request) : undefined
-    const check = {
+    const { membership, regions } = this.replica
+    const placement = state.isPerRegion ? regions.placement : membership.ring.placement
+    const isPlain = action !== 'check' || (request.maxWaitMs ?? request.priority) === undefined
+    const check: CountedCheck = {
       action,
       state,
       key,
-      cost,
-      owner,
-      ageMs,
-      isSettlement,
-      receipt,
+      cost: request.cost,
+      owner: placement.owner(key.hi) ?? this.#id,
+      ageMs: request.ageMs,
+      isSettlement: request.isSettlement,
+      receipt: request.receipt,
       hasOwnLimits: request.limits !== undefined || request.rule !== state.rule.name,
       askedMs: nowMs,
       deadline,
       trace,
-      modifiers,
+      modifiers: isPlain ? undefined : this.modifiers.ofRequest(state, request),
       account: request.account,
-      atLimitForMs: state.isFair ? this.heardRefusals.atLimitForMs(state, key, nowMs) : undefined,
+      needsOwner: request.needsOwner,
+      atLimitForMs: undefined,
     }
-
+    const way = this.#ways.get(state) ?? this.#chooseWay(state)
+    if (action === 'check') return way.answer(check)
     // An adjustment may give tokens back, which ends a cached refusal.
-    if (action !== 'check' && owner !== this.#id) this.#remoteDecisions.onAdjustment(check, nowMs)
-
-    // An undo follows its check to a fallback.
-    const fallback = action === 'undo' ? receipt?.fallback : undefined
-    if (fallback === this.#id) return this.#decideHere(check, 'replica')
-    if (fallback !== undefined && this.replica.membership.isLinked(fallback)) {
-      const purpose = state.isPerRegion ? 'counter' : undefined
-      return this.#pendingChecks.forward(fallback, check, [], purpose)
-    }
-
-    // A rule with `regions` is decided in the client's region, if possible.
-    const inRegion = state.rule.regions && this.#decideInRegion(check)
-    if (inRegion !== undefined) return inRegion
-
-    const mayDecideHere = owner === this.#id && this.replica.canDecide(nowMs, key.hi)
-    if (mayDecideHere && placement.members.length > 0) {
-      return this.#decideHere(check, 'owner')
-    }
-
-    if (action === 'check' && !asksForUsage(check)) {
-      // A lease or a cached refusal saves the forward. A check that may wait for a slot ignores
-      // cached refusals, because the owner may still give it a slot.
-      const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
-      if (cached !== undefined) {
-        const { decision, decidedBy, isInexact } = cached
-        return this.#answerBuilder.build(check, decision, decidedBy, nowMs, undefined, isInexact)
-      }
-    }
-    const atOnce = state.rule.overshoot && this.overshoot.admit(check, needsOwner)
-    if (atOnce !== undefined) return this.#answerBuilder.build(check, atOnce, 'at_once', nowMs)
-    return this.#forwardOrFallBack(check)
+    if (check.owner !== this.#id) this.#remoteDecisions.onAdjustment(check, nowMs)
+    return this.#ownerWay.followReceipt(check) ?? way.answer(check)
   }
 
-  /**
-   * One node of each region is the holder of a key. With `regions: each` it decides by the region's
-   * own counts, and with `regions: lease` by the region's allotment. Returns undefined if the owner
-   * of the key has to decide.
-   */
-  #decideInRegion(check: CountedCheck): Answer | PendingAnswer | undefined {
-    const { state, key, cost, owner, askedMs: nowMs } = check
-    const isForAllotment =
-      this.allotments.isForRegion(state, check) && this.replica.regions.isRemote(owner)
-    if (!isForAllotment && !state.isPerRegion) return undefined
-    const holder = this.replica.isFull ? 'self' : this.replica.holder(key.hi, nowMs)
-    const purpose = isForAllotment ? 'allotment' : 'counter'
-    if (holder !== 'self') return this.#pendingChecks.forward(holder, check, [], purpose)
-    if (!isForAllotment) return this.#decideHere(check, inRegionBy(this.#id, check))
-    const decision = this.allotments.decide(state, key, cost, nowMs)
-    return decision && this.#answerBuilder.build(check, decision, 'region', nowMs)
+  /** The last way that is added gets the check first. */
+  #chooseWay(state: RuleState): Way {
+    const parts = this.#wayParts
+    let way: Way = this.#ownerWay
+    if (state.rule.overshoot) way = new OvershootWay(parts, state, way)
+    if (state.rule.regions) way = new RegionWay(parts, way)
+    this.#ways.set(state, way)
+    return way
   }
 
-  #decideHere(check: CountedCheck, decidedBy: DecidedBy): Answer {
-    const { state, key, owner, askedMs: nowMs } = check
-    const share = limitShare(this.replica, state, owner, nowMs)
-    const decision = decideKey(this, state, key, check, share, nowMs)
-    recordDecider(check, this.#id)
-    const answer = this.#answerBuilder.build(check, decision, decidedBy, nowMs, share)
-    return withUsage(answer, state, usageAfter(this.replica, state, key, check, nowMs))
-  }
-
-  /** Forwards to the owner or the next available node. If there is none, this node decides. */
-  #forwardOrFallBack(check: CountedCheck): Answer | PendingAnswer {
-    const { key, owner, askedMs: nowMs, deadline } = check
-    const triedNodes =
-      deadline === undefined ? NO_TRIED_NODES : this.replica.latePeers(owner, deadline.atMs, nowMs)
-    const route = this.replica.route(key.hi, triedNodes, nowMs)
-    if (route !== 'self' && !this.replica.isFull)
-      return this.#pendingChecks.forward(route, check, triedNodes)
-    if (triedNodes.length > 0) return this.#decideAsFallback(check, 'deadline')
-    const hasRing = this.replica.membership.placement.members.length > 0
-    return this.#decideAsFallback(check, hasRing ? 'owner_unreachable' : 'not_in_ring')
-  }
-
-  #decideAsFallback(check: CountedCheck, reason: FallbackReason): Answer {
-    this.#fallbacks.push({ type: 'fallback', reason })
-    return this.#decideHere(check, this.#answerBuilder.fallbackDecidedBy())
+  get #wayParts() {
+    const { replica, allotments, overshoot, heardRefusals } = this
+    const ofAnswers = { answerBuilder: this.#answerBuilder, pendingChecks: this.#pendingChecks }
+    return { replica, allotments, overshoot, heardRefusals, ownerWay: this.#ownerWay, ...ofAnswers }
   }
 
   // 3. The decision comes back and becomes an answer.
@@ -347,12 +303,11 @@ export class Node {
       completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
         ? NO_NODE_EFFECTS.answers
         : this.#takeAnswers(completedChecks, nowMs)
-    if (effects === NO_EFFECTS && messages.length + answers.length + this.#fallbacks.length === 0)
+    const { fallbacks } = this.#ownerWay
+    if (effects === NO_EFFECTS && messages.length + answers.length + fallbacks.length === 0)
       return NO_NODE_EFFECTS
     const events =
-      this.#fallbacks.length === 0
-        ? effects.events
-        : [...effects.events, ...this.#fallbacks.splice(0)]
+      fallbacks.length === 0 ? effects.events : [...effects.events, ...fallbacks.splice(0)]
     return { messages, completedChecks, events, answers }
   }
 
@@ -361,7 +316,7 @@ export class Node {
     const answers = this.#pendingChecks.complete(completed, nowMs)
     for (const { id, check } of this.#pendingChecks.takeOverdue(nowMs)) {
       const overdue = { ...check, askedMs: nowMs, waitedMs: nowMs - check.askedMs }
-      answers.push({ id, answer: this.#decideAsFallback(overdue, 'deadline') })
+      answers.push({ id, answer: this.#ownerWay.decideAsFallback(overdue, 'deadline') })
     }
     return answers
   }
@@ -416,6 +371,7 @@ export class Node {
    */
   changeRules(rules: readonly Rule[], nowMs: number): void {
     this.limiter.changeRules(rules, nowMs)
+    this.#ways = new WeakMap()
     this.#remoteDecisions.clear(nowMs)
     this.allotments.onRulesChanged()
     this.overshoot.onRulesChanged()

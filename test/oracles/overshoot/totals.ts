@@ -123,7 +123,7 @@ class Run {
     const state = node.limiter.rule('quota') as RuleState
     const hash = state.hash(key)
     const fits = (cost: number) =>
-      node.overshoot.wouldAdmit(state, hash, { rule: 'quota', key, cost }, nowMs)
+      node.admitsAtOnce(state, hash, { rule: 'quota', key, cost }, nowMs)
     let cost = 0
     while (fits(cost + 1)) cost += 1
     if (cost > 0) world.sendRequest(pod, { rule: 'quota', key, cost })

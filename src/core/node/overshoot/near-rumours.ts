@@ -11,6 +11,8 @@ export const NO_RUMOURS: readonly NearRumour[] = []
  * peer, so all nodes pass the news on with their heartbeats. A wrong rumour only costs forwards.
  */
 export class NearRumours {
+  /** No rumour is about a later time. */
+  latestMs = Number.NEGATIVE_INFINITY
   readonly #relayMs: number
   /** By `keyId`: when the owner has listed the key. The oldest rumour comes first. */
   readonly #listedMs = new Map<number, number>()
@@ -23,6 +25,7 @@ export class NearRumours {
   /** Returns whether the rumour is new. */
   add(id: number, listedMs: number): boolean {
     if (this.isListedAfter(id, listedMs - this.#relayMs)) return false
+    this.latestMs = Math.max(this.latestMs, listedMs)
     this.#listedMs.delete(id)
     this.#listedMs.set(id, listedMs)
     if (this.#listedMs.size > RUMOURS_MAX)

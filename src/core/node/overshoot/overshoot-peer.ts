@@ -46,12 +46,15 @@ const QUEUED_HISTORIES_MAX = 65_536
 /** The exchange of `OvershootSyncMessage` with one process of a peer. */
 export class OvershootPeer {
   readonly incarnation: number
+  readonly name: string
   /** Whether it has started before this node. */
   readonly isSenior: boolean
   readonly outgoing: ReportSender
   readonly incoming = new ReportReceiver()
   /** The copy of the peer's list, by `keyId`. A new list is a new object. */
   listings = new Map<number, Listing>()
+  /** Which keys the copy covers. */
+  extent: ListExtent = 'none'
   /** When the peer last had the chance to update the copy. */
   heardMs = 0
   /** The copy is complete for the keys that the peer has owned since this epoch of this node. */
@@ -77,7 +80,8 @@ export class OvershootPeer {
   /** Whether the peer has forwarded a check for lack of this node's next message. */
   #isHeldUp = false
 
-  constructor(incarnation: number, isSenior: boolean, nextId: () => number) {
+  constructor(incarnation: number, name: string, isSenior: boolean, nextId: () => number) {
+    this.name = name
     this.incarnation = incarnation
     this.isSenior = isSenior
     this.outgoing = new ReportSender(nextId)
@@ -108,10 +112,6 @@ export class OvershootPeer {
     return last.stage === 'settled' || last.stage === 'permitting'
   }
 
-  get extent(): ListExtent {
-    return this.#received?.extent ?? 'none'
-  }
-
   /** `sentMs` is by this node's clock. */
   onMessage(message: OvershootSyncMessage, sentMs: number): void {
     if (message.isNewList) this.#forgetList()
@@ -124,6 +124,7 @@ export class OvershootPeer {
     }
     this.heardMs = sentMs
     this.#received = message
+    this.extent = message.extent ?? 'none'
     this.hasSeat ||= message.hasSeat === true
     this.#noteOwnList()
     this.#hasJustReported = message.reports.length > 0
@@ -199,6 +200,7 @@ export class OvershootPeer {
     this.#forgetList()
     this.#histories.length = 0
     this.#received = this.#sent = this.#copiedList = undefined
+    this.extent = 'none'
     this.#changedKeys.clear()
   }
 

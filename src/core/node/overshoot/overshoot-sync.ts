@@ -105,12 +105,6 @@ export class OvershootSync implements OvershootPeers {
     return this.rules === undefined && this.#peers.size + this.#reports.unrouted.length === 0
   }
 
-  /** This node has admitted a check at once. */
-  hold(owner: NodeId, admission: HeldAdmission): void {
-    this.held.add(admission)
-    this.#peers.get(owner)?.outgoing.add(admission)
-  }
-
   /** Throws unless the held tokens are those of the unrouted and the unacknowledged admissions. */
   checkInvariants(): void {
     const atPeers = [...this.#peers.values()].flatMap(({ outgoing }) => outgoing.admissions)
@@ -376,7 +370,7 @@ export class OvershootSync implements OvershootPeers {
     if (known !== undefined) this.#forget(id, known)
     const own = { node: membership.self.id, incarnation: this.#own.incarnation }
     const isSenior = startedBefore({ node: id, incarnation }, own)
-    const peer = new OvershootPeer(incarnation, isSenior, () => ++this.#lastReportId)
+    const peer = new OvershootPeer(incarnation, record.name, isSenior, () => ++this.#lastReportId)
     this.#peers.set(id, peer)
     return peer
   }

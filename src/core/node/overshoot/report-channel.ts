@@ -32,13 +32,11 @@ export class ReportSender {
   /** How many of them were sent on the present link. */
   #sentOnLink = 0
   completedId = 0
+  /** The number of unsent and sent reports. */
+  size = 0
 
   constructor(nextId: () => number) {
     this.#nextId = nextId
-  }
-
-  get size(): number {
-    return this.#unsent.length + this.#sent.length
   }
 
   get hasNews(): boolean {
@@ -56,9 +54,11 @@ export class ReportSender {
 
   add(admission: HeldAdmission): void {
     this.#unsent.push(admission)
+    this.size += 1
   }
 
   takeUnsent(): readonly HeldAdmission[] {
+    this.size = this.#sent.length
     return this.#unsent.splice(0)
   }
 
@@ -87,6 +87,7 @@ export class ReportSender {
     this.completedId = acknowledgedId
     const open = stage === 'left' ? -1 : this.#sent.findIndex(({ id }) => id > acknowledgedId)
     const answered = this.#sent.splice(0, open < 0 ? this.#sent.length : open)
+    this.size -= answered.length
     this.#sentOnLink = Math.max(0, this.#sentOnLink - answered.length)
     for (const { id, admission } of answered)
       onAnswer(admission, id <= acknowledgedId && !returnedIds.includes(id))

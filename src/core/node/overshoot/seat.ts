@@ -1,5 +1,6 @@
 import type { Membership } from '../../../../cluster/membership/membership.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
+import type { OvershootLimits } from '../../limiter/overshoot/overshoot-limits.ts'
 import type { RemoteCheck } from '../remote-decision-cache.ts'
 import { fitsAll, type Place, partOf, startedBefore } from './caps.ts'
 import type { Epochs } from './epochs.ts'
@@ -48,13 +49,25 @@ export class Seat {
    */
   capOf(
     { state: { overshootLimits }, key }: Pick<RemoteCheck, 'state' | 'key'>,
-    { listEpoch, hasSeat, isSenior }: Permission,
+    permission: Permission,
     formerOwner?: NodeId,
+  ): number | undefined {
+    const hasSameOwner = this.#epochs.formerOwnerSince(permission.listEpoch, key.hi) === formerOwner
+    return hasSameOwner ? this.#capUnder(overshootLimits, permission) : undefined
+  }
+
+  /** The same for all keys of an owner that has its seat, and has given its permission in the present epoch. */
+  presentCap(limits: OvershootLimits, isSenior: boolean): number | undefined {
+    return this.#capUnder(limits, { listEpoch: this.#epochs.present, hasSeat: true, isSenior })
+  }
+
+  #capUnder(
+    overshootLimits: OvershootLimits,
+    { listEpoch, hasSeat, isSenior }: Pick<Permission, 'listEpoch' | 'hasSeat' | 'isSenior'>,
   ): number | undefined {
     const { placement, self } = this.#membership
     const place = this.#epochs.worstPlaceSince(listEpoch)
     if (place === undefined || !placement.has(self.id)) return undefined
-    if (this.#epochs.formerOwnerSince(listEpoch, key.hi) !== formerOwner) return undefined
     if (fitsAll(overshootLimits, place)) return overshootLimits.perNode
     if (!hasSeat || listEpoch < this.sinceEpoch) return undefined
     return partOf(overshootLimits, place, isSenior)
