@@ -80,8 +80,8 @@ export class TickSchedule {
   dueMs: number
   /** The same if no check waits for a peer. */
   #unhurriedMs: number
-  /** When the node was last busy; see `BUSY_INPUTS`. */
-  #busyMs: number
+  /** When the node may rest; see `BUSY_INPUTS`. */
+  busyUntilMs: number
   /** The inputs since `#countedSinceMs`. */
   #inputs = 0
   #countedSinceMs = 0
@@ -91,7 +91,7 @@ export class TickSchedule {
   constructor(dependencies: TickScheduleDependencies, nowMs: number) {
     this.#dependencies = dependencies
     this.#tickedMs = nowMs
-    this.#busyMs = nowMs
+    this.busyUntilMs = nowMs + REST_AFTER_MS
     this.dueMs = nowMs + TICK_MS
     this.#unhurriedMs = this.dueMs
   }
@@ -103,11 +103,11 @@ export class TickSchedule {
       this.#inputs = 0
     }
     this.#inputs += inputs
-    if (this.#inputs >= BUSY_INPUTS) this.#busyMs = nowMs
+    if (this.#inputs >= BUSY_INPUTS) this.busyUntilMs = nowMs + REST_AFTER_MS
   }
 
   isBusy(nowMs: number): boolean {
-    return nowMs - this.#busyMs < REST_AFTER_MS
+    return nowMs < this.busyUntilMs
   }
 
   /**

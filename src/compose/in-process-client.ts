@@ -181,7 +181,7 @@ export class InProcessClient extends BaseClient {
   ): Promise<Result> {
     const isHeld = waits && Boolean(body.maxWaitMs)
     return this.#call(handling, {
-      decide: (context) => this.#check(validBody(AnyCheckBody, body) as SingleCheck, context),
+      decide: (context) => this.#check(this.#validCheck(body), context),
       reply: (result) => {
         if (isHeld) this.#assertHeldToEnd(result)
         return this.#withHeaders(answerOf(result), isJoint(body))
@@ -297,6 +297,21 @@ export class InProcessClient extends BaseClient {
     })
   }
 
+  /** Most checks have only a key, which fits already, and the name of a rule. They need no schema. */
+  #validCheck(body: CheckBody): SingleCheck {
+    const { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage } = body as Check
+    const hasOnlyKey =
+      cost === undefined &&
+      descriptors === undefined &&
+      limits === undefined &&
+      compare === undefined &&
+      maxWaitMs === undefined &&
+      usage === undefined &&
+      !('all' in body)
+    const isValid = hasOnlyKey && key !== undefined && this.book.simpleCost(rule) !== undefined
+    return (isValid ? body : validBody(AnyCheckBody, body)) as SingleCheck
+  }
+
   #check(body: SingleCheck, context: CheckContext): RuleCheckResult | Promise<RuleCheckResult> {
     const input = toCheckInput(body, context)
     const result = this.#node.checks.check(input)
@@ -339,7 +354,7 @@ export class InProcessClient extends BaseClient {
   ): Promise<Result> {
     const { options = NO_OPTIONS } = handling
     if (this.#node.isClosed()) throw new Error('The node is closed: create another one.')
-    assertCallOptions(options)
+    if (options !== NO_OPTIONS) assertCallOptions(options)
     let result: Promise<Result>
     try {
       const outcome = route.decide(this.#contextOf(options, route.isHeld))

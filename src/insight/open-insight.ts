@@ -65,6 +65,7 @@ export function openInsight(
   const keys = new KeyInsight({
     limits,
     queries,
+    catchUp: () => metrics.checks.catchUp(),
     self,
     log,
     timeline,
@@ -81,7 +82,7 @@ export function openInsight(
     { status, refusals: replica.refusals, keyring, log },
     driver.timeMs(),
   )
-  driver.onTick((tickMs) => startProblems.tick(tickMs))
+  driver.onHousekeeping((tickMs) => startProblems.tick(tickMs))
   registerStartProblem(metrics.registry, () => startProblems.current?.cause)
 
   const quotaStreams = new Set<QuotaStreamView>()
@@ -102,7 +103,7 @@ export function openInsight(
     nowMs,
     onDefect: driver.onDefect,
   })
-  driver.onTick((tickMs) => clusterTimeline.tick(tickMs))
+  driver.onHousekeeping((tickMs) => clusterTimeline.tick(tickMs))
   timeline.subscribe((type) => {
     if (type === 'running') clusterTimeline.copySoon()
   })

@@ -55,6 +55,10 @@ export interface DriverDependencies {
 
 export type TickListener = (nowMs: number) => void
 
+/** A node is calm when nothing has changed for this time. It is longer than the waits of a start. */
+const CALM_AFTER_MS = 20_000
+const HOUSEKEEPING_MS = 5_000
+
 /**
  * Gives the core time and sockets. It passes checks, frames and ticks to the state machine, and
  * carries out the effects that it returns. `Scheduler` says when frames and ticks have their turn.
@@ -82,6 +86,7 @@ export class Driver implements LimiterBackend {
   readonly #queries: ClusterQueries | undefined
   readonly #peerMessages: PeerMessages | undefined
   readonly #tickListeners: TickListener[] = []
+  readonly #housekeepers: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
   readonly #descriptionListeners: ((peer: NodeId) => void)[] = []
   readonly #endListeners: (() => void)[] = []
@@ -95,6 +100,9 @@ export class Driver implements LimiterBackend {
   #stopWatchingAccepts: (() => void) | undefined
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
+  /** When the node has last been unsteady, or has had other members or rules. */
+  #changedMs: number
+  #housekeptMs = 0
   #hasTurnFailed = false
 
   constructor(dependencies: DriverDependencies) {
@@ -125,6 +133,11 @@ export class Driver implements LimiterBackend {
     })
     this.#tickTimer = new TickTimer(() => this.#scheduler.onTickDue(), load)
     this.#memberLog = new MemberLog(log, membership)
+    this.#changedMs = this.timeMs()
+    this.onHousekeeping((nowMs) => {
+      this.#memberLog.tick(nowMs)
+      this.#carriedUse.tick(nowMs)
+    })
     const self = membership.self.id
     const onBlocked = (peer: NodeId) => this.#scheduler.discard(peer)
     this.#peerMessages =
@@ -135,6 +148,11 @@ export class Driver implements LimiterBackend {
   /** Calls the listener at each tick, before the core gets it. */
   onTick(listener: TickListener): void {
     this.#tickListeners.push(this.#contain(listener))
+  }
+
+  /** Like `onTick`, for work that only follows changes. A calm node does it every `HOUSEKEEPING_MS`. */
+  onHousekeeping(listener: TickListener): void {
+    this.#housekeepers.push(this.#contain(listener))
   }
 
   get load(): Load {
@@ -240,8 +258,10 @@ export class Driver implements LimiterBackend {
 
   /** Replaces the rules and keeps the counts; see `Node.changeRules`. */
   changeRules(book: RuleBook): void {
+    this.#metrics.checks.catchUp()
     const previous = this.#book
     this.#book = book
+    this.#changedMs = this.timeMs()
     this.#carriedUse.changeRules(previous)
     this.#metrics.setRules(book)
     // Stored limits change the rules while the node is put together. Its first events have to wait
@@ -309,12 +329,14 @@ export class Driver implements LimiterBackend {
 
   /** For a check that has its turn. */
   checkNow(request: CheckRequest, span: TraceContext | undefined): BackendResult {
-    return this.#awaitAnswer(this.core.check(request, this.timeMs(), span), request)
+    const nowMs = this.timeMs()
+    return this.#awaitAnswer(this.core.check(request, nowMs, span), request, nowMs)
   }
 
   /** For an adjustment that has its turn. */
   adjustNow(action: CounterAdjustment, request: CheckRequest): BackendResult {
-    const answer = this.#awaitAnswer(this.core.adjust(action, request, this.timeMs()), request)
+    const nowMs = this.timeMs()
+    const answer = this.#awaitAnswer(this.core.adjust(action, request, nowMs), request, nowMs)
     // Peers may need the new counts immediately, as after an admission.
     this.flushSoon()
     return answer
@@ -332,7 +354,8 @@ export class Driver implements LimiterBackend {
 
   /** Checks or adjusts a key that is given by its hash. */
   execute(action: Action, request: HashedCheckRequest): Answer | Rejection | Promise<Answer> {
-    const answer = this.#awaitAnswer(this.core.execute(action, request, this.timeMs()), request)
+    const nowMs = this.timeMs()
+    const answer = this.#awaitAnswer(this.core.execute(action, request, nowMs), request, nowMs)
     this.flushSoon()
     return answer
   }
@@ -351,12 +374,16 @@ export class Driver implements LimiterBackend {
   #awaitAnswer(
     outcome: Answer | Rejection | PendingAnswer,
     request: { readonly rule: string },
+    nowMs: number,
   ): Answer | Rejection | Promise<Answer> {
     if (outcome.type !== 'pending') {
+      const { replica, limiter, allotments } = this.core
       const timer = this.#tickTimer
-      const endsRest = timer.isResting && this.core.replica.isBusy(this.timeMs())
-      if (timer.isAsleep && (endsRest || this.core.limiter.flushRequested)) this.#planTick()
-      if (this.core.allotments.hasUrgentMessages) this.flushSoon()
+      if (timer.isResting && nowMs < replica.tickSchedule.busyUntilMs) this.#planTick()
+      // Such an admission changes no count at this node.
+      if (outcome.type === 'answer' && outcome.decidedBy === 'at_once') return outcome
+      if (timer.isAsleep && limiter.flushRequested) this.#planTick()
+      if (allotments.hasUrgentMessages) this.flushSoon()
       return outcome
     }
     this.flushSoon()
@@ -377,6 +404,7 @@ export class Driver implements LimiterBackend {
     const hadOtherRules = message.type === 'settings' && peerMetadata.hasOtherRules(from)
     this.core.receive(from, message, this.timeMs())
     if (message.type === 'settings') {
+      this.#changedMs = this.timeMs()
       for (const listener of this.#descriptionListeners) listener(from)
       this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
     }
@@ -424,16 +452,23 @@ export class Driver implements LimiterBackend {
     this.load.onTick(lagMs, nowMs)
     this.#metrics.observeTick(lagMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs)
-    this.#attempt(() => {
-      this.#memberLog.tick(nowMs)
-      this.#carriedUse.tick(nowMs)
-    })
-    this.#attempt(() => this.core.tick(nowMs))
+    this.#keepHouse(nowMs)
+    this.#tickCore(nowMs)
     this.#flushEffects()
     this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
       for (const listener of this.#endListeners.splice(0)) listener()
   }
+
+  readonly #tickCore = this.#contain((nowMs: number) => this.core.tick(nowMs))
+
+  readonly #keepHouse = this.#contain((nowMs: number) => {
+    if (this.core.replica.steadyUntilMs(nowMs) === nowMs) this.#changedMs = nowMs
+    const isCalm = nowMs - this.#changedMs >= CALM_AFTER_MS
+    if (isCalm && nowMs - this.#housekeptMs < HOUSEKEEPING_MS) return
+    this.#housekeptMs = nowMs
+    for (const listener of this.#housekeepers) listener(nowMs)
+  })
 
   /** Carries out all effects since the last flush. */
   #flushEffects(): void {
@@ -442,9 +477,13 @@ export class Driver implements LimiterBackend {
     for (const outbound of effects.messages) this.#send(outbound)
     for (const event of effects.events) this.#onClusterEvent(event)
     for (const { id, answer } of effects.answers) this.#pendingAnswers.resolve(id, answer)
-    if (effects.answers.length > 0 && this.#pendingAnswers.size === 0)
-      this.#tickTimer.postpone(() => this.core.replica.nextTickMs(nowMs), nowMs)
-    if (this.#tickTimer.isAsleep) this.#planTick()
+    const timer = this.#tickTimer
+    const hasAnsweredAll = effects.answers.length > 0 && this.#pendingAnswers.size === 0
+    if (hasAnsweredAll || timer.isAsleep) {
+      const nextMs = this.core.replica.nextTickMs(nowMs)
+      if (hasAnsweredAll) timer.postpone(nextMs, nowMs)
+      if (timer.isAsleep) timer.plan(nextMs, this.timeMs())
+    }
     // Each tick ends with a flush, so a later deadline needs no timer of its own yet.
     const { nextDeadlineMs } = this.core
     const hasEarlierTick = nextDeadlineMs > Math.max(nowMs, this.#tickTimer.dueMs) + TICK_MS
@@ -461,8 +500,9 @@ export class Driver implements LimiterBackend {
 
   readonly #onClusterEvent = this.#contain((event: ClusterEvent) => {
     recordClusterEvent(event, this.#metrics, this.#log, this.#memberLog, this.#tracing)
-    // There is one for each forwarded check, and it concerns only metrics and traces.
-    if (event.type === 'forward_result') return
+    // These come with most frames, and concern only metrics and traces.
+    if (event.type === 'forward_result' || event.type === 'counts_merged') return
+    this.#changedMs = this.timeMs()
     for (const listener of this.#eventListeners) listener(event)
     if (this.#transport) maintainLinks(this.#transport, this.core.replica.membership, event)
     if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)

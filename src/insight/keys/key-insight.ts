@@ -31,6 +31,8 @@ export interface KeyInsightDependencies {
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly self: { readonly id: string; readonly name: string }
   readonly log: Logger
+  /** See `CheckCounters.catchUp`. Default: all answers are observed at once. */
+  readonly catchUp?: () => void
   /** Gets the keys that are refused again and again, and knows the nodes that are gone. */
   readonly timeline: Pick<Timeline, 'observe' | 'lastsSinceMs' | 'goneSince'>
   /** Whether unknown nodes may run behind the seeds. Default: no. */
@@ -89,6 +91,7 @@ export class KeyInsight implements CheckObserver {
     this.#topKeys = new TopKeys(Math.random, hashesKeys ? hashOf : undefined, (...minute) => {
       history?.add(...minute)
     })
+    if (dependencies.catchUp) this.#topKeys.catchUp = dependencies.catchUp
     this.#demand = history && new LimitDemand(Math.random, (...minute) => history.add(...minute))
     // The first minute begins now.
     this.#demand?.tick(nowMs())

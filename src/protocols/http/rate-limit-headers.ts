@@ -270,8 +270,9 @@ function encodePolicyName(name: string): string {
   return isAscii(name) ? name : encodeURIComponent(name)
 }
 
+/** V8 writes a small integer much faster than the same number as a float. */
 function clampInteger(value: number): number {
-  return Math.min(value, INTEGER_MAX)
+  return value === (value | 0) ? value | 0 : Math.min(value, INTEGER_MAX)
 }
 
 /** What a client may use in a time: the parameters `q` and `w` of `RateLimit-Policy`. */

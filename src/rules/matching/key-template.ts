@@ -191,7 +191,10 @@ export function expandKey(
 
 /** Whether `countedKey` may differ from the key, unless the rule `hasSeveralParts`. Fast enough for each check. */
 export function mayHaveSpellings(key: unknown): boolean {
-  return typeof key === 'string' && (key.startsWith('/') || VISITOR_IPV6.test(key))
+  if (typeof key !== 'string') return false
+  // The pattern takes much longer.
+  const mayBeAddress = key[0] === '[' || key[0] === ':' || key[0] === '0' || key[4] === ':'
+  return key[0] === '/' || (mayBeAddress && VISITOR_IPV6.test(key))
 }
 
 export function hasSeveralParts({ key }: KeyForm): boolean {

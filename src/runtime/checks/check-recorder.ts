@@ -18,12 +18,26 @@ import type { Driver } from '../driver.ts'
 import { type CheckInput, isHeld, subjectOf } from './rule-evaluator.ts'
 import type { WaitingRoom } from './waiting/waiting-room.ts'
 
-/** Counts the results of checks and adjustments in the metrics, and shows them to the observer. */
+/** So many admissions wait at most. More: a busy node keeps their objects for longer. */
+const BATCH_MAX = 128
+
+interface Admission {
+  readonly input: CheckInput
+  readonly result: RuleAnswer
+  readonly path: DecisionPath
+  readonly seconds: number
+}
+
+/**
+ * Counts the results of checks and adjustments in the metrics, and shows them to the observer. Ordinary
+ * admissions wait for the next tick or reader: a batch takes little longer than its first check.
+ */
 export class CheckRecorder {
   readonly #driver: Pick<Driver, 'book'>
   readonly #counters: CheckCounters
   readonly #waitingRoom: Pick<WaitingRoom, 'isClosed'>
   readonly #observer: CheckObserver | undefined
+  #admissions: Admission[] = []
 
   constructor(
     driver: Pick<Driver, 'book'>,
@@ -35,6 +49,7 @@ export class CheckRecorder {
     this.#counters = counters
     this.#waitingRoom = waitingRoom
     this.#observer = observer
+    counters.catchUp = () => this.#catchUp()
   }
 
   /** Records a check with its latency, and returns its result. */
@@ -44,9 +59,24 @@ export class CheckRecorder {
     input: CheckInput,
     result: RuleCheckResult,
   ): RuleCheckResult {
-    const seconds = secondsSince(startMs)
-    this.#counters.observeLatency(this.record(input, result), path, seconds)
+    const seconds = (performance.now() - startMs) / 1_000
+    const isOrdinary =
+      result.type === 'answer' &&
+      result.reason === 'under_limit' &&
+      (result.consistency === 'exact' || result.consistency === 'bounded') &&
+      'rule' in input &&
+      input.compare === undefined
+    if (!isOrdinary) this.#counters.observeLatency(this.record(input, result), path, seconds)
+    else if (this.#admissions.push({ input, result, path, seconds }) >= BATCH_MAX) this.#catchUp()
     return result
+  }
+
+  #catchUp(): void {
+    const admissions = this.#admissions
+    if (admissions.length === 0) return
+    this.#admissions = []
+    for (const { input, result, path, seconds } of admissions)
+      this.#counters.observeLatency(this.record(input, result), path, seconds)
   }
 
   /** The checks of a batch have one latency. */

@@ -12,7 +12,11 @@ const OVERLOAD_LATE_MS = IDLE_TICK_MS
 export class TickTimer {
   readonly #onDue: () => void
   readonly #load: Pick<Load, 'lagMs'>
+  /** The first plan after a tick, and its time. */
   #timer: NodeJS.Timeout | undefined
+  #timerMs = Number.POSITIVE_INFINITY
+  /** An earlier plan. A forwarded check makes one, and its reply usually ends it. */
+  #earlyTimer: NodeJS.Timeout | undefined
   #dueMs = Number.POSITIVE_INFINITY
   /**
    * True if no tick is planned within `TICK_MS` (10 ms), the interval of a node with work. New work
@@ -45,7 +49,7 @@ export class TickTimer {
 
   stop(): void {
     this.#isRunning = false
-    clearTimeout(this.#timer)
+    this.#clearTimers()
   }
 
   /**
@@ -60,19 +64,24 @@ export class TickTimer {
     if (!this.#isRunning || dueMs >= this.#dueMs) return
     this.#dueMs = dueMs
     this.isAsleep = dueMs > soonMs
-    this.#startTimer(dueMs - nowMs)
+    if (dueMs === this.#timerMs) return
+    const ms = Math.max(1, dueMs - nowMs)
+    if (dueMs < this.#timerMs && this.#timerMs !== Number.POSITIVE_INFINITY) {
+      clearTimeout(this.#earlyTimer)
+      // No `unref`: Node.js wakes the process for such a timer even after it was cleared.
+      this.#earlyTimer = setTimeout(this.#onDue, ms)
+    } else this.#startTimer(ms, dueMs)
   }
 
   /**
    * Moves a tick that is no longer needed so soon. That takes a fraction of the time of a tick. But a
    * busy node would do it hundreds of times for each tick that it saves.
    */
-  postpone(nextMs: () => number, nowMs: number): void {
+  postpone(dueMs: number, nowMs: number): void {
     const isBusy = nowMs - this.#askedToPostponeMs < BUSY_MS
     this.#askedToPostponeMs = nowMs
-    if (isBusy || this.#isLate || this.#dueMs <= nowMs) return
-    const dueMs = nextMs()
-    if (dueMs <= this.#dueMs) return
+    if (isBusy || this.#isLate || this.#dueMs <= nowMs || dueMs <= this.#dueMs) return
+    clearTimeout(this.#earlyTimer)
     this.#dueMs = Number.POSITIVE_INFINITY
     this.plan(dueMs, nowMs)
   }
@@ -82,6 +91,7 @@ export class TickTimer {
     if (!this.#isRunning) return
     const dueMs = this.#dueMs
     this.#dueMs = Number.POSITIVE_INFINITY
+    this.#clearTimers()
     this.isAsleep = true
     try {
       tick(dueMs)
@@ -96,8 +106,15 @@ export class TickTimer {
     return this.#load.lagMs >= OVERLOAD_LATE_MS
   }
 
-  #startTimer(ms: number): void {
+  #startTimer(ms: number, dueMs = Number.POSITIVE_INFINITY): void {
+    this.#clearTimers()
+    this.#timer = setTimeout(this.#onDue, ms).unref()
+    this.#timerMs = dueMs
+  }
+
+  #clearTimers(): void {
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(this.#onDue, Math.max(1, ms)).unref()
+    clearTimeout(this.#earlyTimer)
+    this.#timerMs = Number.POSITIVE_INFINITY
   }
 }

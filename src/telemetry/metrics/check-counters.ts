@@ -118,6 +118,8 @@ export class RuleCounters {
 
 /** Counts checks by rule and strategy since the start. A check costs a lookup and an increment. */
 export class CheckCounters {
+  /** Counts the admissions that wait for the next batch. Each tick and each reader calls it. */
+  catchUp: () => void = () => undefined
   readonly #rules = new Map<string, RuleCounters>()
   /** By the name of a counter of the core, such as `rule@tier`: the statistics of each limit. */
   readonly #byLimit = new Map<string, readonly StrategyCounters[]>()
@@ -140,6 +142,7 @@ export class CheckCounters {
     this.isRemote = isRemote
     this.unknownRules = new UnknownRules(onUnknownRule)
     this.setRules(rules)
+    latency.beforeCollect = () => this.catchUp()
     const active = new Set<RequestStrategy>(['mixed'])
     for (const { strategies } of this.#rules.values()) {
       for (const strategy of strategies.keys()) active.add(strategy)
@@ -150,12 +153,13 @@ export class CheckCounters {
   }
 
   get rules(): ReadonlyMap<string, RuleCounters> {
+    this.catchUp()
     return this.#rules
   }
 
   /** Replaces the rules. Rules that remain keep their counts. */
   setRules({ definitions, coreRules }: CountedRules): void {
-    const previous = new Map(this.#rules)
+    const previous = new Map(this.rules)
     this.#rules.clear()
     for (const { name } of definitions) {
       this.#rules.set(name, previous.get(name) ?? new RuleCounters())

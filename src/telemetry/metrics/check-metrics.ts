@@ -29,12 +29,11 @@ const NO_RULE_LABEL = ''
 
 /** Registers the metrics of checks. They read the counters when they are collected. */
 export function registerCheckMetrics(counters: CheckCounters, registry: MetricRegistry): void {
-  const { rules } = counters
   registry.collectCounter(
     'rate_limiter_checks_total',
     ['result', 'strategy', 'rule'],
     (counter) => {
-      for (const [rule, { strategies, rejections }] of rules) {
+      for (const [rule, { strategies, rejections }] of counters.rules) {
         for (const [strategy, { allowed, denied, shadowed }] of strategies) {
           counter.inc({ result: 'allowed', strategy, rule }, allowed)
           counter.inc({ result: 'denied', strategy, rule }, sumCounts(DENIAL_REASONS, denied))
@@ -52,14 +51,14 @@ export function registerCheckMetrics(counters: CheckCounters, registry: MetricRe
       counter.inc({ rule }, checks)
   })
   registry.collectCounter('rate_limiter_denials_total', ['reason', 'rule'], (counter) => {
-    for (const [rule, { strategies }] of rules) {
+    for (const [rule, { strategies }] of counters.rules) {
       for (const { denied } of strategies.values()) {
         for (const reason of DENIAL_REASONS) counter.inc({ reason, rule }, denied[reason])
       }
     }
   })
   registry.collectCounter('rate_limiter_adjustments_total', ['action', 'rule'], (counter) => {
-    for (const [rule, { adjustments }] of rules) {
+    for (const [rule, { adjustments }] of counters.rules) {
       for (const action of ADJUSTMENT_LABELS) counter.inc({ action, rule }, adjustments[action])
     }
   })
@@ -67,18 +66,18 @@ export function registerCheckMetrics(counters: CheckCounters, registry: MetricRe
     'rate_limiter_inexact_answers_total',
     ['consistency', 'rule'],
     (counter) => {
-      for (const [rule, { inexact }] of rules) {
+      for (const [rule, { inexact }] of counters.rules) {
         for (const consistency of INEXACTNESS)
           counter.inc({ consistency, rule }, inexact[consistency])
       }
     },
   )
   registry.collectGauge('rate_limiter_overshoot_bound_tokens', ['rule'], (gauge) => {
-    for (const [rule, { overshootBound }] of rules) gauge.set({ rule }, overshootBound)
+    for (const [rule, { overshootBound }] of counters.rules) gauge.set({ rule }, overshootBound)
   })
   registry.collectCounter('rate_limiter_region_checks_total', ['decided', 'rule'], (counter) => {
     if (counters.isRemote === undefined) return
-    for (const [rule, { decidedInRegion, decidedElsewhere }] of rules) {
+    for (const [rule, { decidedInRegion, decidedElsewhere }] of counters.rules) {
       counter.inc({ decided: 'in_region', rule }, decidedInRegion)
       counter.inc({ decided: 'elsewhere', rule }, decidedElsewhere)
     }

@@ -6,6 +6,7 @@ import type { Metric, Registry } from 'prom-client'
  * when it is collected. The output is the same.
  */
 export class Histogram {
+  beforeCollect: (() => void) | undefined
   readonly #name: string
   readonly #bounds: Float64Array
   readonly #series: HistogramSeries[] = []
@@ -14,6 +15,7 @@ export class Histogram {
     this.#name = name
     this.#bounds = Float64Array.from(buckets)
     const get = async () => {
+      this.beforeCollect?.()
       const values = this.#series.flatMap((series) => this.#values(series))
       return { name, help, type: 'histogram', aggregator: 'sum', values }
     }

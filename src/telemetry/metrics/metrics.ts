@@ -229,6 +229,7 @@ export class Metrics {
   /** Records a tick, and how much later than scheduled it came. */
   observeTick(lateSeconds: number, nowMs: number): void {
     this.#eventLoopLag.observe(lateSeconds)
+    this.checks.catchUp()
     this.checks.recentAnswers.tick(nowMs)
     this.checks.unknownRules.tick(nowMs)
   }

@@ -28,9 +28,12 @@ export function countedTokens(
   nowMs: number,
 ): number {
   const current = sliceAt(limit, nowMs)
-  const until = countedSince(limit, buckets, key, index, oldestLive(limit, current))
+  const oldest = oldestLive(limit, current)
   const counters = buckets.counters[index] as SlicedCounters
-  const newest = newestSlice(counters, buckets.rows(key).debits, current)
+  const { debits } = buckets.rows(key)
+  if (!debits.some((row) => counters.isLive(row, oldest))) return 0
+  const until = countedSince(limit, buckets, key, index, oldest)
+  const newest = newestSlice(counters, debits, current)
   if (newest === current) return until
   const ahead = Math.max(current + 1, oldestLive(limit, newest))
   return until + countedSince(limit, buckets, key, index, ahead)

@@ -2,7 +2,7 @@ import { COUNT_MAX, type SlicedCounters } from '../../../../crdt/sliced-counter.
 import { countsPenalties } from '../adjustments/permits.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
 import type { Limit } from '../limit.ts'
-import { DEBT_ACTORS, OWN_ACTORS } from '../store/actor-table.ts'
+import { DEBT_ACTORS, OWN_ACTORS, SELF } from '../store/actor-table.ts'
 import { creditedTokens } from '../store/credit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import { NO_ROW } from '../store/key-table.ts'
@@ -61,6 +61,14 @@ export function countPenalty(
 ): void {
   const counters = store.counters[index] as SlicedCounters
   const countMax = validCountMax(store, key, index, slice)
+  // The usual key has one row, which is this node's and has room.
+  const { table } = store
+  const isOwnRow = table.actor(key) === SELF && table.next(key) === NO_ROW
+  const sum = counters.count(key, slice) + cost
+  if (isOwnRow && debt === 0 && taken === cost && sum <= countMax) {
+    store.raiseCount(key, index, slice, sum, nowMs)
+    return
+  }
   const count = (actors: readonly number[], tokens: number) => {
     let counted = 0
     for (const actor of actors) {

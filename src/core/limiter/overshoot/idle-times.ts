@@ -67,7 +67,8 @@ export class IdleTime {
     if (assumesEmptyPast(store, row, nowMs))
       this.#addPause(UNKNOWN_MS_MAX * limit.drainPerMs, store.bucketTimeMs(row, index))
     if (store.level(row, index, nowMs) > 0) return
-    const [level, levelMs] = [store.bucketLevel(row, index), store.bucketTimeMs(row, index)]
+    const level = store.bucketLevel(row, index)
+    const levelMs = store.bucketTimeMs(row, index)
     if (limit.algorithm.opensOnFirstHit) {
       this.closedMs = level >= 1 ? levelMs + limit.policy.rate.periodMs : 0
       return
@@ -101,7 +102,8 @@ export class IdleTime {
   /** Keeps the newest pauses that have room for this many tokens. No more can be on their way. */
   trim(tokens: number): void {
     const pauses = this.#pauses
-    let [first, room] = [pauses.length, tokens * this.#limit.tokenUnits]
+    let first = pauses.length
+    let room = tokens * this.#limit.tokenUnits
     while (first > 0 && room > 0) room -= (pauses[--first] as Pause).units
     if (first > 0) pauses.splice(0, first)
     while (pauses.length > PAUSES_MAX) this.#joinShortest()
@@ -170,9 +172,10 @@ export interface KeyHistory {
   /** The name may include limits. */
   readonly rule: string
   readonly key: KeyHash
+  readonly limits: readonly Limit[]
   readonly times: KeyIdleTimes
   /** The cost of all its checks since its last generation without use. */
-  readonly tokens: number
+  tokens: number
 }
 
 /** The idle times of the keys in use. Those of a key are forgotten after one generation without use or debt. */
@@ -187,13 +190,24 @@ export class IdleTimes {
     if (nowMs - this.#generationMs > GENERATION_MS || this.#recent.size >= GENERATION_KEYS_MAX)
       this.#beginGeneration(nowMs)
     const id = keyId(key)
-    const last = this.#recent.get(id) ?? this.#older.get(id)
+    const recent = this.#recent.get(id)
+    if (recent?.limits === store.limits && recent.rule === rule) {
+      recent.tokens += tokens
+      return recent.times
+    }
+    const last = recent ?? this.#older.get(id)
     const known = last?.times
     const times = store.limits.map((limit, index) => {
       if (!needsIdleTime(limit)) return undefined
       return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
     })
-    this.#recent.set(id, { rule, key, times, tokens: tokens + (last?.tokens ?? 0) })
+    this.#recent.set(id, {
+      rule,
+      key,
+      limits: store.limits,
+      times,
+      tokens: tokens + (last?.tokens ?? 0),
+    })
     return times
   }
 

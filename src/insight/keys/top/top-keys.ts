@@ -24,6 +24,8 @@ export type KeyNaming = (rule: string, key: string) => string
 
 /** Counts the keys that this node has refused most, and those that have used most. */
 export class TopKeys {
+  /** It is called before the usage of keys is read. */
+  catchUp: () => void = () => undefined
   readonly #counts: Readonly<Record<TopOrder, RuleCounts>>
   readonly #nameOf: KeyNaming
 
@@ -67,11 +69,13 @@ export class TopKeys {
 
   /** Ends the current minute early, because the node stops. */
   close(): void {
+    this.catchUp()
     for (const order of TOP_ORDERS) this.#counts[order].close()
   }
 
   /** Returns all rules, with as many keys as fit into a message to another node. */
   report({ order, rule, length: wanted }: TopQuestion): readonly CountsOfRule[] {
+    this.catchUp()
     const counts = this.#counts[order]
     const rules = rule === undefined ? counts.highest(wanted) : counts.highestOf(rule, wanted)
     return fittingReport(wanted, (length) => rules.map((one) => this.#shorten(one, length)))
@@ -85,6 +89,7 @@ export class TopKeys {
 
   /** The texts of all keys of a rule that are in the lists. */
   keysOf(rule: string): string[] {
+    this.catchUp()
     const counts = TOP_ORDERS.flatMap((order) => {
       return this.#counts[order].highestOf(rule, Number.POSITIVE_INFINITY)
     })

@@ -5,6 +5,7 @@ export const PROOF_MS = 15_000
 /** Of all keys together, each with `ENTRY_CHARACTERS` more: about 100,000 keys of the usual length. */
 const CHARACTERS_MAX = 8_000_000
 const ENTRY_CHARACTERS = 50
+const RECENT_MAX = 256
 
 /**
  * Whether a node has the right cluster key. Until that is proven, it can take its counts along to any other
@@ -13,6 +14,8 @@ const ENTRY_CHARACTERS = 50
 export class UnprovenKey {
   isProven = false
   #texts: Set<string> | undefined = new Set()
+  /** A search of `#texts` for each check would be slow, so keys are added in batches. */
+  readonly #recent: string[] = []
   #characters = 0
   #acceptedSinceMs: number | undefined
 
@@ -22,15 +25,22 @@ export class UnprovenKey {
 
   /** The keys of checks so far. Their counts are stored under hashes that depend on the cluster key. */
   get texts(): readonly string[] {
+    this.#addRecent()
     return [...(this.#texts ?? [])]
   }
 
   readonly onKey: KeyListener = (text) => {
-    if (this.#texts === undefined || this.#characters >= CHARACTERS_MAX || this.#texts.has(text))
-      return
-    this.#characters += text.length + ENTRY_CHARACTERS
-    // A part of a string would keep the whole request in memory.
-    this.#texts.add(structuredClone(text))
+    if (this.#texts !== undefined && this.#recent.push(text) >= RECENT_MAX) this.#addRecent()
+  }
+
+  #addRecent(): void {
+    const texts = this.#texts
+    for (const text of this.#recent.splice(0)) {
+      if (texts === undefined || this.#characters >= CHARACTERS_MAX || texts.has(text)) continue
+      this.#characters += text.length + ENTRY_CHARACTERS
+      // A part of a string would keep the whole request in memory.
+      texts.add(` ${text}`.slice(1))
+    }
   }
 
   /**
@@ -41,5 +51,6 @@ export class UnprovenKey {
     this.#acceptedSinceMs = isAccepted ? (this.#acceptedSinceMs ?? nowMs) : undefined
     this.isProven ||= nowMs - (this.#acceptedSinceMs ?? nowMs) >= PROOF_MS
     if (this.isProven && !needsTexts) this.#texts = undefined
+    this.#addRecent()
   }
 }
