@@ -94,6 +94,8 @@ export interface InProcessDependencies
     'checks' | 'status' | 'metrics' | 'adaptiveLimits' | 'onInternalError'
   > {
   readonly headers: RateLimitHeaders
+  /** The rules in force. `status` has them, too, but each check reads them. */
+  book(): RuleBook
   isClosed(): boolean
 }
 
@@ -130,7 +132,7 @@ export class InProcessClient extends BaseClient {
 
   /** The middleware finds a wrong name of a rule by it, when the application starts. */
   get book(): RuleBook {
-    return this.#node.status.book
+    return this.#node.book()
   }
 
   noteUntrustedProxy(): void {

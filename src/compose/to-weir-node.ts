@@ -8,9 +8,11 @@ type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedProxy(): 
 
 /** The library: what a program sees of the components of its node. */
 export function toWeirNode(runs: NodeRuns, options?: InProcessOptions): NodeWithBook {
-  const { status, listeners, dependencies, headers } = runs.current.protocols
+  const { protocols } = runs.current
+  const { status, listeners, dependencies, headers } = protocols
+  const book = () => protocols.book
   const isClosed = () => runs.isClosed
-  const client = new InProcessClient({ ...dependencies, headers, isClosed }, options)
+  const client = new InProcessClient({ ...dependencies, headers, book, isClosed }, options)
   return {
     get name() {
       return status.name

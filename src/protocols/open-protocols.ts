@@ -1,6 +1,7 @@
 import type { Logger } from 'pino'
 import type { Control } from '../control/open-control.ts'
 import type { Insight } from '../insight/open-insight.ts'
+import type { RuleBook } from '../rules/book/rule-book.ts'
 import type { Checks } from '../runtime/checks/checks.ts'
 import { type CheckInput, isHeld, subjectOf } from '../runtime/checks/rule-evaluator.ts'
 import type { Runtime } from '../runtime/open-runtime.ts'
@@ -66,7 +67,7 @@ export class Protocols {
     this.lasting = lasting
     this.checks = this.#viewOfChecks()
     this.status = this.#viewOfStatus()
-    this.headers = new RateLimitHeaders(this.status, options.headers)
+    this.headers = new RateLimitHeaders(this, options.headers)
     this.dependencies = this.#createDependencies(options)
     this.listeners = new Listeners(this.dependencies, options, lasting.credentials)
     this.#forEachRun(() => this.#watchRun())
@@ -74,6 +75,15 @@ export class Protocols {
 
   get parts(): RunParts {
     return this.#parts
+  }
+
+  /** Each answer needs the rules, and a view takes longer to read. */
+  get book(): RuleBook {
+    return this.#parts.runtime.driver.book
+  }
+
+  get nowMs(): number {
+    return this.#parts.runtime.status.nowMs
   }
 
   /** The present run is about to end, and answers until `continueWith`. */
@@ -203,9 +213,9 @@ export class Protocols {
       const result = this.#parts.checks.reserve(input, forMs)
       return isHeld(input) ? this.#hold(input, result, (rest) => reserve(rest, forMs)) : result
     }
-    return Object.assign(
+    return Object.create(
       liveView(() => this.#parts.checks),
-      { check, reserve },
+      { check: { value: check }, reserve: { value: reserve } },
     )
   }
 

@@ -95,6 +95,7 @@ export function buildServers({
   })
   const admin = buildAdminServer(dependencies)
   const library = new InProcessClient({
+    book: () => dependencies.status.book,
     ...dependencies,
     headers: new RateLimitHeaders(status, headers),
     isClosed: () => false,
