@@ -1,6 +1,6 @@
 import type { Account, UsedLimit } from '../../../crdt/account.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
-import type { RefusalReason } from './decision.ts'
+import type { AskAgain, RefusalReason } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import type { LimitPolicy } from './policy.ts'
 
@@ -174,6 +174,11 @@ export interface Answer {
   readonly used?: number | undefined
   /** With `used`: the state of each limit. Not part of the JSON. */
   readonly limitStates?: readonly LimitState[] | undefined
+}
+
+/** An answer as the core gives it. No client sees `askAgain`. */
+export interface ProvisionalAnswer extends Answer {
+  readonly askAgain?: AskAgain | undefined
 }
 
 export interface LimitState extends UsedLimit {

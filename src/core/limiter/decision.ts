@@ -27,7 +27,17 @@ export interface Refused extends LimitNumbers {
    */
   readonly retryAfterMs: number
   readonly reason: RefusalReason
+  readonly askAgain?: AskAgain | undefined
 }
+
+/**
+ * Why a refusal ends in a moment, so that the asked node repeats the check before it answers:
+ *
+ * - `allotted`: the key has the tokens, but they are in the allotments of regions. The owner is taking them back.
+ * - `slots_unknown`: the check could get a slot in time, but members have just become unreachable. They may
+ *   have reserved slots that the deciding node has not heard of yet.
+ */
+export type AskAgain = 'allotted' | 'slots_unknown'
 
 /**
  * - `over_limit`: the limit itself refuses the check.

@@ -73,6 +73,8 @@ export class AnswerBuilder {
     const answer = toAnswer(state, decision, consistency, ownerName, name)
     const takesTokens = action === 'check' && cost > 0 && decision.type === 'allowed'
     if (takesTokens && state.hasPermits) Object.assign(answer, { permit: true })
+    if (decision.type === 'refused' && decision.askAgain !== undefined)
+      Object.assign(answer, { askAgain: decision.askAgain })
     const adapt = this.#modifiers.adaptationOf(state)
     return adapt === undefined ? answer : Object.assign(answer, { adapt })
   }

@@ -86,7 +86,7 @@ export class PendingChecks {
 
   #completeCheck(pending: CountedCheck, completed: CompletedCheck, nowMs: number): Answer {
     const { decision: forwarded, decidedByNode, isInRegion } = completed
-    const decision = fromForwardedDecision(forwarded, pending.state.rule.limits)
+    const decision = fromForwardedDecision(forwarded, pending)
     // The tokens of an allotment return to the owner.
     if (!isInRegion || pending.state.isPerRegion) recordDecider(pending, decidedByNode)
     // Nothing is cached from a holder: it has to see every check to measure its region's demand.

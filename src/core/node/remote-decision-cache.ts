@@ -6,7 +6,6 @@ import type { Decision } from '../limiter/decision.ts'
 import { type KeyHash, keyId } from '../limiter/key-hash.ts'
 import type { Rule } from '../limiter/policy.ts'
 import type { RuleState } from '../limiter/tables/rule-state.ts'
-import { isOnlyAllotted } from './allotments/held-allotment.ts'
 import { DecisionMemory, type RememberedDecision } from './decision-memory.ts'
 import { HeardRefusals } from './fair/heard-refusals.ts'
 import { LeaseCache } from './lease-cache.ts'
@@ -118,7 +117,7 @@ export class RemoteDecisionCache {
       this.heard.onReply(state, key, cost, decision, askedMs, weight < 1)
     // The decision of a mere reading of the usage does not describe the key.
     if (takesTokens || check.account?.usage === 'only') return
-    if (isRefused && (decision.reason !== 'over_limit' || isOnlyAllotted(decision, cost))) return
+    if (isRefused && (decision.reason !== 'over_limit' || decision.askAgain !== undefined)) return
     const forMs = isRefused ? decision.retryAfterMs : decision.resetMs || Number.POSITIVE_INFINITY
     this.#decisions.set(state.rule.name, key, {
       cost,

@@ -27,7 +27,6 @@ import { KeyResets } from './key-resets.ts'
 import { LastLimits } from './last-limits.ts'
 import { LastTiers } from './last-tiers.ts'
 import { askingOwners } from './owner-checks.ts'
-import { withProvisionalRetries } from './provisional-refusals.ts'
 import { readUsage } from './read-usage.ts'
 import { RegionResets } from './region-resets.ts'
 import type { ReservationIds } from './reservation-ids.ts'
@@ -264,10 +263,7 @@ export class Checks {
       book,
       nodeName: driver.name,
       nowMs: () => driver.timeMs(),
-      backend: withProvisionalRetries(
-        driver,
-        (counter) => driver.core.limiter.rule(counter)?.rule.regions === 'lease',
-      ),
+      backend: driver,
       resets: this.#resets,
       validate: (request) => driver.core.validate(request),
       estimate: (request) => driver.core.estimate(request, driver.timeMs()),

@@ -1,8 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { REGION_WAIT_MS } from '../../../cluster/regions/resource-limits.ts'
-import type { Answer, BackendCheck } from '../../core/limiter/check.ts'
+import type { BackendCheck, ProvisionalAnswer, Rejection } from '../../core/limiter/check.ts'
 import { UNSURE_RETRY_MS } from '../../core/limiter/modifiers/slots.ts'
-import { ALLOTTED_RETRY_MS, isOnlyAllotted } from '../../core/node/allotments/held-allotment.ts'
 import type {
   BackendResult,
   CounterResult,
@@ -16,29 +15,22 @@ const SLOT_RETRY_NEEDS_MS = 2 * UNSURE_RETRY_MS
 const FIRST_PAUSE_MS = 20
 
 /**
- * Repeats a check that was refused for a reason that ends in a moment, so that its client does not
- * see the refusal. There are two such reasons:
- *
- * - The key has the tokens, but they are in the allotments of regions. The owner is taking them back.
- * - The check waits for a slot, and the owner of its key has just vanished.
+ * Decides a check that waits for a slot, or whose rule has `regions: lease`. Only these can get a refusal
+ * with `AskAgain`. It repeats such a check, so that its client does not see the refusal.
  *
  * The owner cannot hold such a check itself: its neighbours wait less for its reply than a round trip
  * to another region can take.
  */
-export function withProvisionalRetries(
+export function checkUntilFinal(
   backend: LimiterBackend,
-  hasRegionLease: (counter: string) => boolean,
-): LimiterBackend {
-  return {
-    adjust: (action, request, after) => backend.adjust(action, request, after),
-    check(request) {
-      const result = backend.check(request)
-      if (!(result instanceof Promise) && !isProvisional(result, request)) return result
-      const canRetrySlot = (request.maxWaitMs ?? 0) > SLOT_RETRY_NEEDS_MS
-      if (canRetrySlot) return askForSlot(backend, request, result)
-      return hasRegionLease(request.rule) ? askForAllotted(backend, request, result) : result
-    },
-  }
+  request: BackendCheck,
+  hasRegionLease: boolean,
+): BackendResult {
+  const first = backend.check(request)
+  if (!(first instanceof Promise) && !isProvisional(first)) return first
+  if ((request.maxWaitMs ?? 0) > SLOT_RETRY_NEEDS_MS) return askForSlot(backend, request, first)
+  if (hasRegionLease) return askForAllotted(backend, request, first)
+  return first instanceof Promise ? first.then(finalOf) : finalOf(first)
 }
 
 async function askForAllotted(
@@ -50,7 +42,7 @@ async function askForAllotted(
   const startMs = performance.now()
   const elapsedMs = () => performance.now() - startMs
   let answer = await first
-  if (answer.type === 'rejected' || !isProvisional(answer, request)) return answer
+  if (!isProvisional(answer)) return answer
   // The last attempt needs time to reach the owner. Otherwise this node would decide as a fallback.
   const attemptMs = elapsedMs()
   const lastStartMs = Math.min(
@@ -66,7 +58,7 @@ async function askForAllotted(
     // This region may have got an allotment meanwhile, which refuses until it has filled.
     if (answer.allowed || answer.remaining < cost) break
   }
-  return answer
+  return finalOf(answer)
 }
 
 async function askForSlot(
@@ -78,8 +70,7 @@ async function askForSlot(
   const { maxWaitMs = 0, timeoutMs } = request
   const leftOf = (ms: number) => Math.floor(startMs + ms - performance.now())
   let answer = await first
-  if (answer.type === 'rejected') return answer
-  for (let retries = 0; retries < SLOT_RETRIES_MAX && isProvisional(answer, request); retries++) {
+  for (let retries = 0; retries < SLOT_RETRIES_MAX && isProvisional(answer); retries++) {
     if (leftOf(Math.min(maxWaitMs, timeoutMs ?? maxWaitMs)) < SLOT_RETRY_NEEDS_MS) break
     await delay(UNSURE_RETRY_MS)
     const again = await backend.check({
@@ -90,26 +81,16 @@ async function askForSlot(
     if (again.type === 'rejected') break
     answer = again
   }
+  return finalOf(answer)
+}
+
+function isProvisional(result: ProvisionalAnswer | Rejection): boolean {
+  return result.type === 'answer' && result.askAgain !== undefined
+}
+
+/** The last answer stands. */
+function finalOf(result: CounterResult): CounterResult {
+  if (!isProvisional(result)) return result
+  const { askAgain: _askAgain, ...answer } = result as ProvisionalAnswer
   return answer
-}
-
-function isProvisional(result: CounterResult, { cost, maxWaitMs }: BackendCheck): boolean {
-  if (result.type === 'rejected' || result.allowed) return false
-  if (!maxWaitMs) return isOnlyAllotted(result, cost)
-  // A slot needs no tokens that the key has now.
-  const { reason, retryAfterMs } = result
-  return isUnsure(result) || (reason === 'over_limit' && retryAfterMs === ALLOTTED_RETRY_MS)
-}
-
-/**
- * Whether the deciding node had a slot in time, but did not reserve it, because members had just
- * become unreachable: see `Modifiers.isUnsure`.
- *
- * This refusal has no reason of its own, because reasons are public and the previous release knows
- * no other. It is sent as `partition_share` with a wait of exactly `UNSURE_RETRY_MS`. An ordinary
- * refusal can have the same two values by chance. Asking again is then harmless: a refusal takes
- * nothing, and the check is repeated just when its tokens are due.
- */
-function isUnsure({ reason, retryAfterMs }: Answer): boolean {
-  return reason === 'partition_share' && retryAfterMs === UNSURE_RETRY_MS
 }

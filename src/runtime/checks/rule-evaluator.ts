@@ -4,7 +4,7 @@ import { validateAdjustment } from '../../core/limiter/check-validation.ts'
 import type { KnownLimits, Matched } from '../../rules/book/find-limits.ts'
 import type { MissingKey, RuleBook } from '../../rules/book/rule-book.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import type { LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
+import type { BackendResult, LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import { withFormerKeys } from '../../rules/evaluation/former-keys.ts'
@@ -31,6 +31,7 @@ import type { RequestFacts } from '../../rules/matching/request-facts.ts'
 import { accountOf, type UsageOption } from './accounts.ts'
 import { secondKeyOf, stricterOf } from './address-keys.ts'
 import { askingOwner, hasFirstHitWindow } from './owner-checks.ts'
+import { checkUntilFinal } from './provisional-refusals.ts'
 import { unknownRule } from './unknown-rule.ts'
 
 export interface RuleEvaluatorDependencies {
@@ -79,6 +80,8 @@ export class RuleEvaluator {
   readonly verdicts: VerdictMaker
   readonly #backend: LimiterBackend
   readonly #withFormerKeys: LimiterBackend
+  /** The counters with `regions: lease`. */
+  readonly #leased: ReadonlySet<string>
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
   readonly #isOutsideCluster: () => boolean
@@ -87,7 +90,14 @@ export class RuleEvaluator {
 
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
-    this.#withFormerKeys = withFormerKeys(dependencies)
+    const counters: LimiterBackend = {
+      check: (request) => this.#askCounter(request),
+      adjust: (action, request, after) => backend.adjust(action, request, after),
+    }
+    this.#withFormerKeys = withFormerKeys({ ...dependencies, backend: counters })
+    this.#leased = new Set(
+      book.coreRules.flatMap(({ name, regions }) => (regions === 'lease' ? name : [])),
+    )
     this.book = book
     this.verdicts = new VerdictMaker({ ...dependencies, backend: this.#withFormerKeys })
     this.#backend = backend
@@ -101,7 +111,7 @@ export class RuleEvaluator {
   /** Decides a check without holding it. */
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const simple = this.#simpleRequest(input)
-    if (simple !== undefined) return this.#backend.check(simple)
+    if (simple !== undefined) return this.#askCounter(simple)
     const group = this.prepare(input)
     if ('code' in group) return group
     return this.book.hasCanaries ? observeGroups(() => this.#decide(group)) : this.#decide(group)
@@ -189,6 +199,12 @@ export class RuleEvaluator {
     }
     const verdict = this.verdicts.decide([group])
     return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
+  }
+
+  #askCounter(request: CheckRequest): BackendResult {
+    const isLeased = this.#leased.size > 0 && this.#leased.has(request.rule)
+    if (!isLeased && !request.maxWaitMs) return this.#backend.check(request)
+    return checkUntilFinal(this.#backend, request, isLeased)
   }
 
   #prepareFacts(

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { ALLOTMENT_MS } from '../../../cluster/regions/resource-limits.ts'
 import { MemoryCluster } from '../../support/in-process/memory-cluster.ts'
 
@@ -86,6 +86,7 @@ describe('a check whose tokens are in the allotment of a region', () => {
     const answer = await cluster.check(check, node)
     expect(Date.now() - startMs).toBeLessThan(timeoutMs)
     expect(answer).toMatchObject({ allowed: false, decidedBy: 'owner', retryAfterMs: 1_000 })
+    expect(answer).not.toHaveProperty('askAgain')
     await cluster.pause(answer.retryAfterMs)
     expect(await cluster.check(check, node)).toMatchObject({ allowed: true })
   })
@@ -97,5 +98,31 @@ describe('a check whose tokens are in the allotment of a region', () => {
     const startMs = Date.now()
     expect(await cluster.check({ rule, key, cost: 800 }, OWNER)).toMatchObject({ allowed: false })
     expect(Date.now() - startMs).toBeLessThan(1_000)
+  })
+})
+
+describe('a check that waits for a slot', () => {
+  async function startUsedUp(rate: string) {
+    const limits = [{ rate, burst: 1 }]
+    const cluster = await MemoryCluster.start(3, [{ name: rule, limits, on_partition: 'open' }])
+    const check = { rule, key: cluster.keyOf(rule, OWNER) }
+    await cluster.check(check, OWNER)
+    return { cluster, check }
+  }
+
+  test.each([1, 2])('gets it at node %i although its owner has just vanished', async (node) => {
+    const { cluster, check } = await startUsedUp('6/m')
+    await cluster.pause(1_000)
+    cluster.setCut(OWNER, true)
+    const asked = vi.spyOn(cluster.node(node).driver, 'check')
+    const answer = await cluster.check({ ...check, maxWaitMs: 20_000 }, node)
+    expect(answer).toMatchObject({ allowed: true })
+    expect(asked.mock.calls.length).toBeGreaterThan(1)
+  })
+
+  test('is refused at once if its wait happens to be that of allotted tokens', async () => {
+    const { cluster, check } = await startUsedUp('1/s')
+    const answer = cluster.node(OWNER).checks.check({ ...check, maxWaitMs: 500 })
+    expect(answer).toMatchObject({ allowed: false, retryAfterMs: 1_000 })
   })
 })

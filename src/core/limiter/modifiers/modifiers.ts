@@ -87,7 +87,12 @@ export function decideWithModifiers(
   const mayWait = decision.retryAfterMs <= maxWaitMs && !(isLowPriority && percent < 100)
   if (slots === undefined || !mayWait) return forWritten(decision)
   if (!isUnsure) return forWritten(reserveSlot(buckets, slots, key, cost, decision, nowMs))
-  return forWritten({ ...decision, reason: 'partition_share', retryAfterMs: UNSURE_RETRY_MS })
+  return forWritten({
+    ...decision,
+    reason: 'partition_share',
+    retryAfterMs: UNSURE_RETRY_MS,
+    askAgain: 'slots_unknown',
+  })
 }
 
 /** A leaky bucket refuses a check whose turn comes later than it may wait. */

@@ -34,6 +34,7 @@ import { type ChargedAction, EnvoyAdjustments } from './envoy-adjustments.ts'
 import { countsReports } from './envoy-allotment.ts'
 import {
   ALLOTTED_RETRY_MS,
+  awaitsAllotted,
   type HeldAllotment,
   keyNumber,
   limitsIdOf,
@@ -236,7 +237,8 @@ export class Allotments implements AllotmentHandler {
     if (isUsedUp) return decideWithShare(state, key, cost, share, nowMs)
     // Other checks bring their region a share. One that asks for the usage, for example, never does.
     if (!isForRegion) ledger.takeBack(key, nowMs)
-    return refusal({ limit, remaining, resetMs }, ALLOTTED_RETRY_MS)
+    const refused = refusal({ limit, remaining, resetMs }, ALLOTTED_RETRY_MS)
+    return awaitsAllotted(check, remaining) ? { ...refused, askAgain: 'allotted' } : refused
   }
 
   /**

@@ -1,11 +1,11 @@
+import type { ForwardedCheck } from '../../../../cluster/message.ts'
 import {
   type AllotmentReport,
   type AllotmentUpdate,
   WHOLE_SHARE,
 } from '../../../../cluster/regions/allotment-messages.ts'
 import { ALLOTMENT_MS, ALLOTMENT_RENEWAL_MS } from '../../../../cluster/regions/resource-limits.ts'
-import type { Answer } from '../../limiter/check.ts'
-import type { Decision } from '../../limiter/decision.ts'
+import type { Refused } from '../../limiter/decision.ts'
 import { createRuleHasher, type KeyHash } from '../../limiter/key-hash.ts'
 import type { LimitPolicy } from '../../limiter/policy.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
@@ -48,7 +48,7 @@ export function refusal(
     resetMs,
   }: { readonly limit: number; readonly remaining: number; readonly resetMs: number },
   retryAfterMs: number,
-): Decision {
+): Refused {
   return {
     type: 'refused',
     reason: 'over_limit',
@@ -62,13 +62,12 @@ export function refusal(
 /** The wait that the owner names if a key has the tokens of a check, but has allotted them. */
 export const ALLOTTED_RETRY_MS = ALLOTMENT_RENEWAL_MS
 
-/** Recognises that refusal by its numbers. It has no reason of its own, because reasons are public. */
-export function isOnlyAllotted(
-  { reason, remaining, retryAfterMs }: Pick<Answer, 'reason' | 'remaining' | 'retryAfterMs'>,
-  cost: number,
+/** Whether a check may pass once the allotments are back. One that waits for a slot needs no tokens now. */
+export function awaitsAllotted(
+  { cost, modifiers }: Pick<ForwardedCheck, 'cost' | 'modifiers'>,
+  remaining: number,
 ): boolean {
-  const fits = cost > 0 && cost <= remaining
-  return fits && reason === 'over_limit' && retryAfterMs === ALLOTTED_RETRY_MS
+  return cost > 0 && (cost <= remaining || !!modifiers?.maxWaitMs)
 }
 
 /**
