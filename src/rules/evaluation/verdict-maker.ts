@@ -116,6 +116,23 @@ export class VerdictMaker {
     return run(this.#decide(groups, options))
   }
 
+  /** The verdict on one group, for a caller that needs only its answer. */
+  answer(group: CheckGroup): RuleCheckResult | Promise<RuleCheckResult> {
+    const only = group.checks.length === 1 && !group.listsRules ? group.checks[0] : undefined
+    if (only?.type === 'answered') return only.answer
+    // One step has no order and nothing to give back: the answer of its counter is the verdict.
+    if (only !== undefined && !only.matched.confirmGrants && this.isSingleStep(only.request)) {
+      const { matched, request } = only
+      const result = this.#dependencies.backend.check(request)
+      if (result instanceof Promise) return result.then((late) => toRuleAnswer(late, matched))
+      // A rule in shadow mode allows even a cost that its counter rejects.
+      if (result.type === 'answer' || matched.rule.mode !== 'shadow')
+        return toRuleAnswer(result, matched)
+    }
+    const verdict = this.decide([group])
+    return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
+  }
+
   /** Whether the counter of a check decides it alone, so that `decide` would add nothing. */
   isSingleStep({ rule }: CheckRequest): boolean {
     const { consequences, regionCounters } = this.#dependencies.book
@@ -320,6 +337,11 @@ export class VerdictMaker {
       limits ?? this.#dependencies.book.coreRules.find(({ name }) => name === rule)?.limits ?? []
     )
   }
+}
+
+/** The result of a verdict about one group. */
+export function onlyResult({ results }: Verdict): RuleCheckResult {
+  return results[0] as RuleCheckResult
 }
 
 function hasOpenGrants(check: PreparedCheck): check is CountedCheck {

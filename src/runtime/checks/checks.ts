@@ -15,7 +15,12 @@ import {
   type RuleCheckResult,
 } from '../../rules/evaluation/rule-answer.ts'
 import type { KeyUsage } from '../../rules/evaluation/usage.ts'
-import type { CheckGroup, Verdict, VerdictOptions } from '../../rules/evaluation/verdict-maker.ts'
+import {
+  type CheckGroup,
+  onlyResult,
+  type Verdict,
+  type VerdictOptions,
+} from '../../rules/evaluation/verdict-maker.ts'
 import type { Metrics } from '../../telemetry/metrics/metrics.ts'
 import type { CheckResult, Tracing } from '../../telemetry/tracing/tracing.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
@@ -38,7 +43,7 @@ import {
   type Unsettled,
   type UsedTokens,
 } from './reservations.ts'
-import { type CheckInput, isHeld, onlyResult, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
+import { type CheckInput, isHeld, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
 import { WaitingRoom } from './waiting/waiting-room.ts'
 
 export type { RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
@@ -217,7 +222,7 @@ export class Checks {
   async suppose(check: ConfiguredCheck): Promise<RuleCheckResult> {
     const group = this.#evaluator.prepare({ ...check, cost: 0 }, { usage: 'only' })
     if ('code' in group || group.checks[0]?.type === 'answered') return this.peek(check)
-    const answer = onlyResult(await this.#evaluator.verdicts.decide([group]))
+    const answer = await this.#evaluator.verdicts.answer(group)
     if (answer.type === 'rejected' || !answer.allowed) return answer
     const { usage = [] } = answer
     const [least] = usage.toSorted((a, b) => a.remaining - b.remaining)

@@ -1,7 +1,7 @@
 import type { CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { type KeyUsage, USAGE_KEYS_MAX, type UsageRequest } from '../../rules/evaluation/usage.ts'
 import type { CheckGroup } from '../../rules/evaluation/verdict-maker.ts'
-import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
+import type { RuleEvaluator } from './rule-evaluator.ts'
 
 /**
  * Asks the owners of keys what these have used. Nothing changes, and nothing counts as a check. If one key
@@ -36,9 +36,9 @@ export async function readUsage(
     texts.push(own.key)
     unknownTiers.push(evaluator.book.unknownTier(rule, check.descriptor))
   }
-  const verdicts = await Promise.all(groups.map((group) => evaluator.verdicts.decide([group])))
+  const answers = await Promise.all(groups.map((group) => evaluator.verdicts.answer(group)))
   const read: KeyUsage[] = []
-  for (const [index, answer] of verdicts.map(onlyResult).entries()) {
+  for (const [index, answer] of answers.entries()) {
     if (answer.type === 'rejected') return atKey(answer, index)
     const { matched, usage, consistency } = answer
     const unknownTier = matched?.tier === undefined ? undefined : unknownTiers[index]

@@ -16,7 +16,12 @@ import { correctedCounters } from '../../rules/evaluation/corrected-counters.ts'
 import { formerRequest } from '../../rules/evaluation/former-keys.ts'
 import type { CheckStep, RuleAnswer, RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../rules/evaluation/steps.ts'
-import type { CheckGroup, PreparedCheck, Verdict } from '../../rules/evaluation/verdict-maker.ts'
+import {
+  type CheckGroup,
+  onlyResult,
+  type PreparedCheck,
+  type Verdict,
+} from '../../rules/evaluation/verdict-maker.ts'
 import type { ClusterQueries } from '../cluster/cluster-queries.ts'
 import type { Driver } from '../driver.ts'
 import type { KeyResets } from './key-resets.ts'
@@ -27,7 +32,7 @@ import type {
   ReservedTokens,
   UncountedRule,
 } from './reservation-ids.ts'
-import { onlyResult, type RuleEvaluator } from './rule-evaluator.ts'
+import type { RuleEvaluator } from './rule-evaluator.ts'
 
 /** Why a reservation cannot be settled. Stable codes, listed in docs/reference/errors.md. */
 export type SettlementCode = 'invalid_reservation' | 'reservation_expired' | 'overloaded'
@@ -338,7 +343,7 @@ export class Reservations {
     ) {
       return toRuleAnswer(state, present.matched)
     }
-    const described = onlyResult(await evaluator.verdicts.decide([{ checks: [present] }]))
+    const described = await evaluator.verdicts.answer({ checks: [present] })
     return described.type === 'answer' ? described : toRuleAnswer(state, present.matched)
   }
 

@@ -1,11 +1,11 @@
 import { COUNT_MAX } from '../../../crdt/sliced-counter.ts'
-import type { Adjustment, Answer, CheckRequest, Rejection } from '../../core/limiter/check.ts'
+import type { Adjustment, CheckRequest, Rejection } from '../../core/limiter/check.ts'
 import { validateAdjustment } from '../../core/limiter/check-validation.ts'
 import type { KnownLimits, Matched } from '../../rules/book/find-limits.ts'
 import type { MissingKey, RuleBook } from '../../rules/book/rule-book.ts'
 import type { LimitSet } from '../../rules/definition.ts'
 import type { BackendResult, LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
-import { applyShadowMode, toRuleAnswer } from '../../rules/evaluation/combined-answer.ts'
+import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import { withFormerKeys } from '../../rules/evaluation/former-keys.ts'
 import { observeGroups } from '../../rules/evaluation/observed-groups.ts'
@@ -15,7 +15,6 @@ import {
   isJoint,
   type JointCheck,
   type RuleAnswer,
-  type RuleCheck,
   type RuleCheckResult,
   STEPS_MAX,
 } from '../../rules/evaluation/rule-answer.ts'
@@ -23,7 +22,6 @@ import type { EstimateKey } from '../../rules/evaluation/step-order.ts'
 import {
   type CheckGroup,
   type PreparedCheck,
-  type Verdict,
   VerdictMaker,
 } from '../../rules/evaluation/verdict-maker.ts'
 import { mayHaveSpellings } from '../../rules/matching/key-template.ts'
@@ -79,7 +77,6 @@ export class RuleEvaluator {
   readonly book: RuleBook
   readonly verdicts: VerdictMaker
   readonly #backend: LimiterBackend
-  readonly #withFormerKeys: LimiterBackend
   /** The counters with `regions: lease`. */
   readonly #leased: ReadonlySet<string>
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
@@ -94,12 +91,14 @@ export class RuleEvaluator {
       check: (request) => this.#askCounter(request),
       adjust: (action, request, after) => backend.adjust(action, request, after),
     }
-    this.#withFormerKeys = withFormerKeys({ ...dependencies, backend: counters })
     this.#leased = new Set(
       book.coreRules.flatMap(({ name, regions }) => (regions === 'lease' ? name : [])),
     )
     this.book = book
-    this.verdicts = new VerdictMaker({ ...dependencies, backend: this.#withFormerKeys })
+    this.verdicts = new VerdictMaker({
+      ...dependencies,
+      backend: withFormerKeys({ ...dependencies, backend: counters }),
+    })
     this.#backend = backend
     this.#validateRequest = validate
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
@@ -114,7 +113,8 @@ export class RuleEvaluator {
     if (simple !== undefined) return this.#askCounter(simple)
     const group = this.prepare(input)
     if ('code' in group) return group
-    return this.book.hasCanaries ? observeGroups(() => this.#decide(group)) : this.#decide(group)
+    if (!this.book.hasCanaries) return this.verdicts.answer(group)
+    return observeGroups(() => this.verdicts.answer(group))
   }
 
   /** Returns the rejection that a check would get now. Decides and counts nothing. */
@@ -170,35 +170,21 @@ export class RuleEvaluator {
     return prepared?.type === 'rejected' ? undefined : prepared
   }
 
-  /** Most checks name a rule that has nothing but its limits. Its counter answers them directly. */
+  /**
+   * The shortcut: most checks name a rule that has nothing but its limits. There is nothing to find for
+   * them, so the check itself is the request to the counter.
+   */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
     if (!('rule' in input) || isJoint(input)) return undefined
     if (input.limits !== undefined || input.configured || input.usage) return undefined
     // The counter gets the check itself, in which a program may have any field.
     if ((input as CheckRequest).account !== undefined) return undefined
-    const { rule, key } = input
-    if (mayHaveSpellings(key) && this.book.countedKey(rule, key) !== key) return undefined
+    const { rule, key, timeoutMs, maxWaitMs, priority } = input
     const cost = this.book.simpleCost(rule)
-    return cost === undefined ? undefined : withDefaultCost(input, cost)
-  }
-
-  #decide(group: CheckGroup): RuleCheckResult | Promise<RuleCheckResult> {
-    const only = group.checks.length === 1 && !group.listsRules ? group.checks[0] : undefined
-    if (only?.type === 'answered') return only.answer
-    if (
-      only !== undefined &&
-      !only.matched.confirmGrants &&
-      this.verdicts.isSingleStep(only.request)
-    ) {
-      const { matched, request } = only
-      const result = this.#withFormerKeys.check(request)
-      const convert = (one: Answer | Rejection) => toRuleAnswer(one, matched)
-      if (result instanceof Promise) return result.then(convert)
-      // The verdict lets a rule in shadow mode allow a cost above its limit.
-      if (result.type === 'answer' || matched.rule.mode !== 'shadow') return convert(result)
-    }
-    const verdict = this.verdicts.decide([group])
-    return verdict instanceof Promise ? verdict.then(onlyResult) : onlyResult(verdict)
+    if (cost === undefined) return undefined
+    if (mayHaveSpellings(key) && this.book.countedKey(rule, key) !== key) return undefined
+    if (input.cost !== undefined) return input as CheckRequest
+    return { rule, key, cost, timeoutMs, maxWaitMs, priority }
   }
 
   #askCounter(request: CheckRequest): BackendResult {
@@ -379,20 +365,8 @@ export function uncountedAnswer(node: string, rule: string, reason: AnswerReason
   }
 }
 
-/** Does not copy a check that has a cost, because most checks come this way. */
-function withDefaultCost(check: RuleCheck, defaultCost: number): CheckRequest {
-  const { rule, key, cost, timeoutMs, maxWaitMs, priority } = check
-  if (cost !== undefined) return check as CheckRequest
-  return { rule, key, cost: defaultCost, timeoutMs, maxWaitMs, priority }
-}
-
 function isRejection(limits: LimitSet | Rejection | undefined): limits is Rejection {
   return typeof limits === 'object' && 'code' in limits
-}
-
-/** The result of a verdict about one group. */
-export function onlyResult({ results }: Verdict): RuleCheckResult {
-  return results[0] as RuleCheckResult
 }
 
 /** A rule that counts nothing has no limits to list in the usage. */

@@ -5,9 +5,8 @@ import type { LimiterBackend } from '../../../src/rules/evaluation/backend.ts'
 import type { ResetCounter } from '../../../src/rules/evaluation/deny-actions.ts'
 import type { RuleCheckResult } from '../../../src/rules/evaluation/rule-answer.ts'
 import type { CountedCheck } from '../../../src/rules/evaluation/steps.ts'
-import { VerdictMaker } from '../../../src/rules/evaluation/verdict-maker.ts'
+import { onlyResult, VerdictMaker } from '../../../src/rules/evaluation/verdict-maker.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
-import { onlyResult } from '../../../src/runtime/checks/rule-evaluator.ts'
 
 /** The evaluator in front of a backend of the test, for checks of one counter. */
 export class CounterEvaluator {
