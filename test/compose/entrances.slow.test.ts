@@ -93,11 +93,11 @@ afterEach(() => {
 
 /** A node whose time stands still, and that always believes that its ticks are `lagMs` late. */
 async function startNode(rule: object = RULE, lagMs = 0): Promise<TestNode> {
-  const servers = vi.spyOn(Shedding.prototype, 'addServer')
+  const runs = vi.spyOn(Shedding.prototype, 'countIn')
   const clock = { nowMs: () => 1_800_000_000_000 }
   const node = await startTestNode({ rules: [rule], clock, tracing: true })
   onTestFinished(() => node.close())
-  const shedding = servers.mock.contexts[0] as Shedding
+  const shedding = runs.mock.contexts[0] as Shedding
   for (const atMs of [0, 1_000, 2_000]) shedding.observeLag(lagMs, atMs)
   vi.spyOn(shedding, 'observeLag').mockReturnValue()
   await vi.waitUntil(() => node.readiness().ready, { timeout: PATIENCE_MS })
