@@ -8,6 +8,11 @@ interface TimedAnswer {
 
 /** Calls return up to this part of a pause later, so that they do not overload the node again. */
 const SPREAD = 0.5
+/**
+ * A full queue tells all further calls the same short pause. From its second refusal on, a call adds a
+ * random part of a time that doubles up to the maximum. So thousands of them do not keep the node busy.
+ */
+const RETRY_SPREAD_MS = { first: 10, max: 1_000 }
 
 interface SlotRequest<Result> {
   readonly maxWaitMs: number
@@ -32,6 +37,7 @@ interface SlotRequest<Result> {
 export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise<Result> {
   const { maxWaitMs, ask, answerOf, signal } = request
   const endMs = performance.now() + maxWaitMs
+  let spreadMs = 0
   for (let leftMs = maxWaitMs; ; leftMs = Math.max(0, Math.floor(endMs - performance.now()))) {
     signal?.throwIfAborted()
     const result = await ask(leftMs)
@@ -47,7 +53,10 @@ export async function waitForSlot<Result>(request: SlotRequest<Result>): Promise
     const waitMs = allowed ? delayMs : retryAfterMs
     const isTooLate = !allowed && performance.now() + waitMs > endMs
     const isFinal = waitMs === 0 || isTooLate || failure !== undefined
-    if (!isFinal && !signal?.aborted) await pause(waitMs, signal)
+    const spareMs = allowed ? 0 : endMs - performance.now() - waitMs
+    if (!isFinal && !signal?.aborted)
+      await pause(waitMs + Math.random() * Math.min(spreadMs, spareMs), signal)
+    spreadMs = Math.min(2 * spreadMs || RETRY_SPREAD_MS.first, RETRY_SPREAD_MS.max)
     if (allowed && signal?.aborted)
       request.abandon?.(result, Math.floor(performance.now() - answeredMs))
     signal?.throwIfAborted()
