@@ -1,5 +1,5 @@
 import { errorAt, type Path, quote, type UnlocatedError } from '../../base/documents/diagnostic.ts'
-import { TextPattern } from '../matching/text-pattern.ts'
+import { firstCovering } from '../matching/pattern-index.ts'
 import { isMapping, type Mapping } from '../validation/limit-errors.ts'
 import { DESCRIPTOR_PROPERTIES, UNITS } from './config-schema.ts'
 
@@ -79,22 +79,19 @@ export function findConfigWarnings(config: Mapping): UnlocatedError[] {
 }
 
 function warnLevel(path: Path, descriptors: unknown): UnlocatedError[] {
-  const patterns = new Map<unknown, TextPattern[]>()
-  return (Array.isArray(descriptors) ? descriptors : []).flatMap(
-    (descriptor: Mapping, index): UnlocatedError[] => {
-      const place = [...path, `${index}`]
-      const { key, value, descriptors: inner } = descriptor
-      const warnings = warnLevel([...place, 'descriptors'], inner)
-      if (typeof value !== 'string' || !value.includes('*')) return warnings
-      const others = patterns.get(key) ?? []
-      patterns.set(key, others)
-      const first = others.find((other) => other.matches(value))
-      if (first !== undefined) {
-        const message = `${quote(value)} never matches, because ${quote(first.text)} above it comes first: move it up`
-        warnings.push(errorAt('descriptor_shadowed', [...place, 'value'], 'value', message))
-      }
-      others.push(new TextPattern(value))
-      return warnings
-    },
-  )
+  const all: readonly Mapping[] = Array.isArray(descriptors) ? descriptors : []
+  const wildcards = all.filter(({ value }) => typeof value === 'string' && value.includes('*'))
+  // By key. They are taken in the order of the file.
+  const covering = new Map<unknown, Iterator<string | undefined>>()
+  for (const [key, ofKey] of Map.groupBy(wildcards, ({ key }) => key))
+    covering.set(key, firstCovering(ofKey.map(({ value }) => value as string)).values())
+  return all.flatMap(({ key, value, descriptors: inner }, index) => {
+    const place = [...path, `${index}`]
+    const warnings = warnLevel([...place, 'descriptors'], inner)
+    if (typeof value !== 'string' || !value.includes('*')) return warnings
+    const first = covering.get(key)?.next().value
+    if (first === undefined) return warnings
+    const message = `${quote(value)} never matches, because ${quote(first)} above it comes first: move it up`
+    return [...warnings, errorAt('descriptor_shadowed', [...place, 'value'], 'value', message)]
+  })
 }

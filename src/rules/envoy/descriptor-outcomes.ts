@@ -1,3 +1,4 @@
+import { firstCovering } from '../matching/pattern-index.ts'
 import { literalText } from '../matching/wildcard.ts'
 import type { DescriptorLevel, DescriptorNode } from './descriptor-tree.ts'
 
@@ -70,9 +71,8 @@ function alternatives({ keys, keyWildcards }: DescriptorLevel, key: string): Alt
     return [[ANY, keyWildcards.find(({ pattern }) => pattern.text === key)?.node]]
   }
   const { exact, wildcards, others } = values
-  const reachable = wildcards.filter(({ pattern }, index) => {
-    return !wildcards.slice(0, index).some((first) => first.pattern.matches(pattern.text))
-  })
+  const covering = firstCovering(wildcards.map(({ pattern }) => pattern.text))
+  const reachable = wildcards.filter((_, index) => covering[index] === undefined)
   const fromWildcards = reachable.map(({ pattern, node }): Alternative => [pattern.text, node])
   const isComplete = reachable.some(({ pattern }) => literalText(pattern.text) === '')
   return [...exact, ...fromWildcards, ...(isComplete ? [] : [[ANY, others] as const])]

@@ -49,6 +49,15 @@ export class PatternIndex<Value> {
   }
 }
 
+/** For each pattern, the first one before it that matches all its texts. See `TextPattern.matches`. */
+export function firstCovering(patterns: readonly string[]): (string | undefined)[] {
+  const index = new PatternIndex(patterns.map((pattern, at) => [pattern, at]))
+  return patterns.map((pattern, at) => {
+    const [first = at] = index.matching(pattern)
+    return first < at ? patterns[first] : undefined
+  })
+}
+
 function createBranch<Value>(all: readonly Item<Value>[], level: number): Branch<Value> {
   if (all.length <= LEAF_PATTERNS_MAX) return { items: all }
   const groups = Map.groupBy(all, ({ pattern }) => pieceOf(pattern, level))

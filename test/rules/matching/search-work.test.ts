@@ -1,6 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { PatternTable } from '../../../src/rules/book/override-table.ts'
+import { buildRules } from '../../../src/rules/envoy/build-rules.ts'
 import { buildLevel } from '../../../src/rules/envoy/build-tree.ts'
+import { findConfigWarnings } from '../../../src/rules/envoy/config-errors.ts'
 import { findDescriptorNode } from '../../../src/rules/envoy/descriptor-tree.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { type Network, parseNetwork } from '../../../src/rules/matching/ip-network.ts'
@@ -44,6 +46,15 @@ test('a descriptor of Envoy is compared with few wildcards', () => {
   expect(findDescriptorNode(level, 'user', 'ann@t999.example')).toBeDefined()
   expect(findDescriptorNode(level, 'x-user', 't999')).toBeDefined()
   expect(matches.mock.calls.length).toBeLessThan(FEW)
+})
+
+test('a configuration of Envoy is loaded without comparing each wildcard with each other', () => {
+  const limit = { unit: 'day', requests_per_unit: 5 }
+  const descriptors = listOf(500, (at) => ({ key: 'path', value: `/t${at}/*`, rate_limit: limit }))
+  const matches = vi.spyOn(TextPattern.prototype, 'matches')
+  expect(findConfigWarnings({ descriptors })).toEqual([])
+  expect(buildRules(new Map([['d', buildLevel(descriptors)]])).overrides).toHaveLength(500)
+  expect(matches.mock.calls.length).toBeLessThan(FEW * descriptors.length)
 })
 
 test('the addresses inside the network of a visitor are searched only once', () => {
