@@ -7,6 +7,7 @@ import {
 } from '../../base/documents/diagnostic.ts'
 import { suggestion } from '../../base/documents/suggestion.ts'
 import { KEY_BYTES_MAX } from '../../core/limiter/check.ts'
+import { areTooLongForRule, sharedTableOf } from '../../rules/book/shared-counter.ts'
 import type { LimitSet } from '../../rules/definition.ts'
 import { findMatchErrors } from '../../rules/validation/match-errors.ts'
 import { validateRules } from '../../rules/validation/validate.ts'
@@ -15,6 +16,7 @@ import { combined, findLaterShapeError, withoutLater } from './later-limits.ts'
 import {
   type FileShape,
   type HashedKeyEntry,
+  isKeyEntry,
   isOfOneKey,
   isSingleKey,
   type KeyEntry,
@@ -23,7 +25,7 @@ import {
   targetOf,
 } from './limit-entry.ts'
 import type { ManagedLimits } from './managed-limits.ts'
-import { NEEDS_TEXT, withLimits, withPlace } from './merged-rules.ts'
+import { NEEDS_TEXT, type RuleChange, withLimits, withPlace } from './merged-rules.ts'
 
 /** An entry that fits the rules, or all errors in it. */
 export type ValidatedEntry =
@@ -241,9 +243,27 @@ function validateChanges(
     const errors = [errorAt('too_many_tables', [], 'value', message)]
     return entries.map(() => ({ type: 'invalid', errors }))
   }
-  const { refused } = applyChanges(withoutOverrides(limits.file), [...others, ...added], limits)
+  const context = entries.every(isKeyEntry) ? oneForEachTable(others, limits) : others
+  const { refused } = applyChanges(withoutOverrides(limits.file), [...context, ...added], limits)
   return added.map(({ id, entry }): ValidatedEntry => {
     const errors = refused.get(id)
     return errors === undefined ? { type: 'valid', entry, id } : { type: 'invalid', errors }
+  })
+}
+
+/**
+ * Patterns and networks affect each other only by the key tables that they need. So one of each table
+ * stands for the others, and an import does not validate all earlier lines again for each batch.
+ */
+function oneForEachTable(changes: readonly RuleChange[], limits: ManagedLimits): RuleChange[] {
+  const rules = new Map(limits.book.definitions.map((rule) => [rule.name, rule]))
+  const tables = new Set<string>()
+  return changes.filter(({ id, entry }) => {
+    if (!isKeyEntry(entry) || limits.refused.has(id)) return true
+    const [rule, compiled] = [rules.get(entry.rule), limits.compile(entry.limits)]
+    if (rule === undefined || compiled === undefined || areTooLongForRule(rule, compiled))
+      return true
+    const table = `${rule.name} ${sharedTableOf(compiled)}`
+    return !tables.has(table) && tables.add(table)
   })
 }

@@ -1,6 +1,8 @@
 import { expect, test, vi } from 'vitest'
+import { validateEntries } from '../../../src/control/managed/entry-validation.ts'
 import { importLimits } from '../../../src/control/managed/imports/limit-import.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
+import { RuleBook } from '../../../src/rules/book/rule-book.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
 import { MemoryNode } from '../../support/in-process/memory-node.ts'
 import { fileOf, linesOf, resultsOf } from '../../support/limits/limit-imports.ts'
@@ -49,6 +51,20 @@ test('a key cannot have a window of one more length than can be counted', async 
   expect(await set('new', 30)).toMatchObject({ type: 'refused' })
   for (let seconds = 2; seconds <= WINDOWS_MAX; seconds++)
     expect(node.check({ rule: 'api', key: `key-${seconds}` })).toMatchObject({ limit: 9 })
+  limits.stop()
+})
+
+test('a pattern is validated with one stored pattern for each table, and not with all', async () => {
+  const { limits, set } = world()
+  const lines = Array.from({ length: 10 * WINDOWS_MAX }, (_, at) => {
+    return limitOf(`t${at}-*`, 1 + (at % WINDOWS_MAX))
+  })
+  await resultsOf(importLimits(limits, fileOf(...linesOf(lines)), BY_OPS))
+  const books = vi.spyOn(RuleBook.prototype, 'with')
+  expect(validateEntries([limitOf('new-*', 7)], limits)).toMatchObject([{ type: 'valid' }])
+  expect(books.mock.lastCall?.[0].overrides).toHaveLength(WINDOWS_MAX + 1)
+  books.mockRestore()
+  expect(await set('new-*', 100)).toMatchObject({ type: 'refused' })
   limits.stop()
 })
 
