@@ -1,6 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Pass, PushDependencies, PushJob } from '../push/pusher.ts'
 import type { Placement } from '../ring/placement.ts'
+import { STEP_ROWS_MAX } from '../scheduler/work-budget.ts'
 import { heardPeers } from './peers-of-leaver.ts'
 import type { Turns } from './turns.ts'
 
@@ -11,6 +12,11 @@ import type { Turns } from './turns.ts'
 const HAND_OVER_SETTLE_MS = 50
 /** It waits at most this long for that, because other nodes may leave one by one until it is killed. */
 const HAND_OVER_SETTLE_MS_MAX = 200
+/**
+ * A batch has this many rows for each member, up to `STEP_ROWS_MAX`, because each member gets a frame of it. A node
+ * that has left decides no checks, so its steps may be long. Fewer: the peers spend their time on small frames.
+ */
+const HAND_OVER_ROWS_PER_MEMBER = 128
 
 type Receivers = 'owners' | 'replicas'
 
@@ -81,10 +87,12 @@ export class HandOverSender implements PushJob {
   #begin(receivers: Receivers): void {
     const { membership, replicaSets } = this.#dependencies
     const turns = this.#turns
+    const rows = HAND_OVER_ROWS_PER_MEMBER * membership.placement.members.length
     this.#pass = {
       state: 'new',
       receivers,
       limits: receivers === 'owners' ? 'slow' : 'all',
+      rowsMin: Math.min(STEP_ROWS_MAX, rows),
       recipientsOf: (hashHi, limit, nowMs) => {
         const all =
           limit === 'slow' ? this.#slowRecipients(hashHi, nowMs) : replicaSets.replicas(hashHi)

@@ -27,6 +27,8 @@ export interface Pass {
   /** The `Pusher` advances it. */
   state: 'new' | 'begun' | 'done'
   readonly limits: 'slow' | 'all'
+  /** The fewest rows of a batch, even if it then takes longer than a step should. Default: the budget decides. */
+  readonly rowsMin?: number
   recipientsOf(hashHi: number, limit: 'slow' | 'fast', nowMs: number): readonly NodeId[]
   /** The receivers. The next batch waits while one receiver has too many unsent frames. */
   peers(nowMs: number): readonly NodeId[]
@@ -67,8 +69,10 @@ export class Pusher {
     this.#pass = pass
     this.#tickedMs = nowMs
     if (pass === undefined || pass.isWaiting?.(nowMs) || pass.peers(nowMs).some(isCongested)) return
-    const rows = budget.take('push', nowMs)
-    if (rows > 0) this.#sendBatch(pass, rows, nowMs)
+    let rows = budget.take('push', nowMs)
+    if (rows === 0) return
+    while (rows < (pass.rowsMin ?? 0)) rows += budget.take('push', nowMs)
+    this.#sendBatch(pass, rows, nowMs)
   }
 
   #sendBatch(pass: Pass, rows: number, nowMs: number): void {
