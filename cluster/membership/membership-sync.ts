@@ -25,7 +25,8 @@ export const ABSENCE_INTERVAL_MS = 1_000
  *
  * It sends all members to at most `MEMBERSHIP_SYNCS_PER_INTERVAL` peers that
  * disagree. A node whose own ring has just changed waits, because the peer may be about to receive
- * the same change.
+ * the same change. A node that has left sends none: most views differ while many nodes leave, and each
+ * peer learns of a leave only from the leaver.
  */
 export class MembershipSync {
   readonly #membership: Membership
@@ -135,7 +136,8 @@ export class MembershipSync {
 
   /** The peer acts on another view. */
   onViewMismatch(peer: NodeId, nowMs: number): void {
-    const { mode, ringChangedMs } = this.#membership
+    const { mode, ringChangedMs, self } = this.#membership
+    if (mode.isLarge && self.state === 'left') return
     if (mode.isLarge && nowMs >= this.#budget.untilMs)
       this.#budget = { untilMs: nowMs + this.#intervalMs, syncs: MEMBERSHIP_SYNCS_PER_INTERVAL }
     if (mode.isLarge && (this.#budget.syncs <= 0 || nowMs - ringChangedMs < this.#intervalMs))

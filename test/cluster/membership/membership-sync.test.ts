@@ -101,6 +101,13 @@ describe('a peer with another view', () => {
     expect(sentMembers()).toBe(0)
   })
 
+  it('gets nothing from a node that has left a large cluster', () => {
+    const { membership, sync, sentMembers } = createSync(200)
+    membership.setOwnState('left', START_MS)
+    sync.onViewMismatch(PEER, LATER_MS)
+    expect(sentMembers()).toBe(0)
+  })
+
   it('always gets all members if its ring is empty', () => {
     const { sync, sentMembers } = createSync(200)
     sync.onNewPeer(PEER, START_MS)
