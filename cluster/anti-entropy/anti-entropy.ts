@@ -53,7 +53,13 @@ type EntryFilter = (hashHi: number, writer: NodeId) => boolean
 export interface AntiEntropyDependencies {
   readonly membership: Pick<
     Membership,
-    'gossipIntervalMs' | 'mode' | 'joiningPeers' | 'placement' | 'ringChangedMs' | 'self'
+    | 'gossipIntervalMs'
+    | 'mode'
+    | 'joiningPeers'
+    | 'leavingPeers'
+    | 'placement'
+    | 'ringChangedMs'
+    | 'self'
   >
   readonly state: ReplicatedState
   readonly replicaSets: ReplicaSets
@@ -202,14 +208,16 @@ export class AntiEntropy {
   /**
    * This node was stalled, and others may have decided its keys. Returns the peers with which it
    * compares its counts. In a large cluster these are usually a few: by their answers, this node has
-   * read what has arrived on all links.
+   * read what has arrived on all links. Leavers are skipped there, because they send all their counts anyway.
    */
   resync(peers: readonly NodeId[], stallMs: number, nowMs: number): readonly NodeId[] {
     const needsAll =
       stallMs > unnoticedStallMs(this.#membership.gossipIntervalMs) &&
       nowMs - this.#resyncedMs >= LARGE_RESYNC_INTERVAL_MS
     if (needsAll) this.#resyncedMs = nowMs
-    const chosen = this.#isSparing && !needsAll ? this.#chooseFew(peers) : peers
+    const leaving = this.#isSparing ? this.#membership.leavingPeers() : []
+    const staying = peers.filter((peer) => !leaving.includes(peer))
+    const chosen = this.#isSparing && !needsAll ? this.#chooseFew(staying) : staying
     this.#digestScan.endRest()
     for (const peer of chosen) this.startSync(peer, nowMs)
     return chosen

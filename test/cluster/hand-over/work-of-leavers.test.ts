@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Message } from '../../../cluster/message.ts'
+import { TICK_MS } from '../../../cluster/timing.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { n1, n2 } from '../../support/core/nodes.ts'
 import { settledCluster } from '../../support/core/virtual-cluster.ts'
@@ -30,4 +31,19 @@ test('a leaver sends a peer a hundred keys in one frame for each pass', () => {
   cluster.advance(1_000)
   const pushes = sent.filter(({ to, message }) => to === n1 && message.type === 'repair')
   expect(pushes).toHaveLength(2)
+})
+
+test('a node that has paused compares its counts with no peer that leaves', () => {
+  const cluster = settledCluster({ nodes: 12, rules: [QUOTA] })
+  cluster.advance(6_000)
+  const [staying, leaving] = [cluster.ids.slice(1, -2), cluster.ids.slice(-2)]
+  for (const id of leaving) cluster.node(id).leave(cluster.nowMs)
+  cluster.advance(TICK_MS)
+  cluster.stop(n1)
+  cluster.advance(4_000)
+  const sent = watch(cluster, n1)
+  cluster.resume(n1).catchUp()
+  cluster.advance(1_000)
+  const compared = sent.flatMap(({ to, message }) => (message.type === 'digest' ? to : []))
+  expect(new Set(compared)).toEqual(new Set(staying))
 })
