@@ -44,13 +44,17 @@ export function buildRules(domains: ReadonlyMap<string, DescriptorLevel>): Rules
   for (const [domain, level] of domains) {
     for (const keys of listKeyPaths(level)) {
       const outcomes = orderByText(listOutcomes(level, keys))
+      const byPattern = keys.map((_, at) => Map.groupBy(outcomes, ({ patterns }) => patterns[at]))
       const named = new Set<string>()
       for (const group of groupsOf(domain, keys, outcomes)) {
         const id = JSON.stringify({ ...group, mode: undefined })
         const ownParts = named.has(id) ? [group.mode] : []
         named.add(id)
         const name = names.create([...nameParts(group), ...ownParts], [id, ...ownParts].join())
-        const own = outcomes.filter((outcome) => isInRange(outcome, group))
+        // Each value with `share_threshold` has a group, so a group must not search all outcomes.
+        const at = group.sharedPatterns.findIndex((pattern) => pattern !== undefined)
+        const near = byPattern[at]?.get(group.sharedPatterns[at]) ?? outcomes
+        const own = near.filter((outcome) => isInRange(outcome, group))
         rules.push(createRule(name, group, own))
         overrides.push(...createOverrides(name, group, own))
       }
