@@ -45,11 +45,16 @@ export function countSharedTables(
   return new Set([...sets].map(sharedTableOf)).size
 }
 
+/** Thousands of keys share one object of limits. */
+const TABLE_NAMES = new WeakMap<object, string>()
+
 /** The name of the key table that keys with these limits share, without the rule. */
 export function sharedTableOf(limits: LimitSet): string {
   if (typeof limits === 'string') return ''
-  return sharedTableName(
-    '',
-    limits.map((policy) => createLimit(policy, GOSSIP_INTERVAL_MS, true)),
-  )
+  return TABLE_NAMES.getOrInsertComputed(limits, () => {
+    return sharedTableName(
+      '',
+      limits.map((policy) => createLimit(policy, GOSSIP_INTERVAL_MS, true)),
+    )
+  })
 }
