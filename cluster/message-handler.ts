@@ -104,18 +104,24 @@ export class MessageHandler {
         parts.allotments.receive(from, message, nowMs)
         break
       case 'overshoot-sync':
+        parts.overshoot?.receive(from, message, nowMs)
+        return
       case 'question':
       case 'report':
         break
       default:
         parts.entries.handle(from, message, nowMs)
     }
+    parts.overshoot?.onOtherMessage(from, message, nowMs)
   }
 
   #onGossip(from: NodeId, gossip: GossipMessage, nowMs: number): void {
     const known = this.#membership.record(from)
-    this.#mergeMembers(from, gossip.members, nowMs)
-    this.#membership.dropKnownRumours(gossip.members)
+    if (gossip.refusedKeys) this.#parts.refusedKeys?.receive(gossip.refusedKeys, nowMs)
+    if (gossip.members.length > 0) {
+      this.#mergeMembers(from, gossip.members, nowMs)
+      this.#membership.dropKnownRumours(gossip.members)
+    }
     this.#mergeCounts(gossip.counts, from, from, nowMs)
     this.#parts.heartbeats.onGossip(from, gossip.sequence)
     this.#recordHeartbeat(from, known, gossip, nowMs)
@@ -253,7 +259,8 @@ export class MessageHandler {
   }
 
   #onSettings(from: NodeId, { type: _, ...description }: SettingsMessage, nowMs: number): void {
-    const { peerMetadata, zones } = this.#parts
+    const { peerMetadata, zones, onSettings } = this.#parts
+    onSettings?.(nowMs)
     peerMetadata.setDescription(from, description)
     this.#membership.failureDetector.setInterval(from, description.gossipIntervalMs)
     this.#membership.ring.setCapacity(from, description.capacity ?? 1, nowMs)

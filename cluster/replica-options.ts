@@ -3,17 +3,37 @@ import type { CopiesWanted } from './membership/cluster-mode.ts'
 import type { EvidenceOptions } from './membership/evidence/evidence-rules.ts'
 import type { RefusalsOptions } from './membership/refusals.ts'
 import type { SeedContactOptions } from './membership/seed-contact.ts'
-import type { NodeDescription } from './message.ts'
+import type { Message, NodeDescription, RefusedKey } from './message.ts'
+import type { OvershootSyncMessage } from './overshoot/overshoot-message.ts'
+import type { PeerObserver } from './peer-observer.ts'
 import type { Random } from './random.ts'
 import type { AllotmentHandler } from './regions/allotment-messages.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 import type { RequestRouterDependencies } from './routing/request-router.ts'
+
+/** Exchanges the reports and lists of rules with `overshoot`. */
+export interface OvershootHandler extends PeerObserver {
+  receive(from: NodeId, message: OvershootSyncMessage, nowMs: number): void
+  /** It is called after the message is handled. */
+  onOtherMessage(from: NodeId, message: Message, nowMs: number): void
+}
+
+/** For `on_partition: fair`: the keys at their limit, which gossip carries along. */
+export interface RefusedKeysHandler {
+  receive(keys: readonly RefusedKey[], nowMs: number): void
+  /** The keys that this node has refused since the last call. */
+  take(nowMs: number): readonly RefusedKey[] | undefined
+}
 
 export interface ReplicaDependencies {
   readonly state: ReplicatedState
   /** Decides a check immediately and records its admission. */
   readonly decide: RequestRouterDependencies['decide']
   readonly allotments: AllotmentHandler
+  readonly overshoot?: OvershootHandler
+  readonly refusedKeys?: RefusedKeysHandler
+  /** A peer has described itself, so it may have other limits from now on. */
+  readonly onSettings?: (nowMs: number) => void
   readonly random: Random
   /** Whether messages still wait to be sent to this peer. Default: never. */
   readonly isCongested?: ((peer: NodeId) => boolean) | undefined

@@ -79,6 +79,7 @@ export function peerObserversOf(parts: ReplicaParts): readonly PeerObserver[] {
     parts.antiEntropy,
     parts.ownershipTransfer,
     parts.requestRouter,
+    parts.overshoot ?? {},
   ]
 }
 
@@ -160,7 +161,14 @@ function createReplicationParts(members: MemberParts, options: ReplicaOptions, n
     ownershipTransfer,
     antiEntropy,
     handOver,
-    gossiper: new Gossiper(membership, gossipSchedule, heartbeats, replicaSets, outbox),
+    gossiper: new Gossiper(
+      membership,
+      gossipSchedule,
+      heartbeats,
+      replicaSets,
+      outbox,
+      members.refusedKeys,
+    ),
     handOverReceiver: new HandOverReceiver(moving),
     awaitedKeys: new AwaitedKeys(pushing),
     pusher: new Pusher(pushing, [handOver, drainCopies, new DisplacedKeys(pushing)]),

@@ -16,14 +16,14 @@ import { DECISION_INPUTS, ROUTINE } from './scheduler/tick-schedule.ts'
 import { RESYNC_AFTER_STALL_MS, STALL_MS, SWEEP_ROWS_PER_TICK, SWEEP_TICKS_MIN } from './timing.ts'
 import type { LinkChange } from './transport.ts'
 
-/** These messages change who decides only through the standing of a member. */
-const FREQUENT: ReadonlySet<string> = new Set<Message['type']>([
-  'forward',
-  'reply',
+/** The messages of a round. Like forwards, they change who decides only through the standing of a member. */
+const ROUND: ReadonlySet<string> = new Set<Message['type']>([
   'heartbeat',
   'gossip',
   'overshoot-sync',
 ])
+/** A calm node gets these, too. */
+const COMPARING: ReadonlySet<string> = new Set<Message['type']>(['digest', 'repair', 'entry-root'])
 
 /**
  * The cluster side of one node: it passes each input to its `ReplicaParts`. It does no I/O.
@@ -82,8 +82,9 @@ export class Replica {
     this.evidenceSources = parts.evidenceSources
     this.lostCopies = parts.lostCopies
     this.tickSchedule = parts.tickSchedule
-    this.membership.onStandingChanged = () => {
+    this.membership.onStandingChanged = (atMs) => {
       this.version += 1
+      this.tickSchedule.onChange(atMs)
     }
     this.#peerObservers = peerObserversOf(parts)
     const expel = (peer: NodeId, atMs: number) => this.#expel(peer, atMs)
@@ -195,8 +196,13 @@ export class Replica {
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
     if (!this.#isExpected(from, message)) return
-    if (!FREQUENT.has(message.type)) this.version += 1
-    if (!ROUTINE.has(message.type)) this.#parts.tickSchedule.onInput(nowMs)
+    const { type } = message
+    const { tickSchedule } = this
+    if (type === 'forward' || type === 'reply') tickSchedule.onInput(nowMs)
+    else {
+      tickSchedule.mayHaveWork = true
+      if (!ROUND.has(type)) this.#onRareInput(type, nowMs)
+    }
     this.#detectStall(nowMs)
     switch (message.type) {
       case 'link-up':
@@ -209,33 +215,50 @@ export class Replica {
     }
   }
 
-  tick(nowMs: number): void {
+  #onRareInput(type: string, nowMs: number): void {
+    this.version += 1
+    if (!ROUTINE.has(type)) this.tickSchedule.onInput(nowMs)
+    if (!COMPARING.has(type)) this.tickSchedule.onChange(nowMs)
+  }
+
+  /** Returns whether the tick has done the upkeep: see `TickSchedule`. */
+  tick(nowMs: number): boolean {
     const parts = this.#parts
-    const { membership } = parts
+    const { membership, tickSchedule } = parts
     this.#recordActivity(nowMs)
+    if (this.steadyUntilMs(nowMs) === nowMs) tickSchedule.onChange(nowMs)
+    const isUpkeep = tickSchedule.takeUpkeep(nowMs)
     parts.budget.startTick(nowMs)
-    parts.seedContact.tick()
-    parts.refusals.tick(nowMs)
-    this.#completeJoin(nowMs)
-    parts.forwarder.isInLargeCluster = membership.mode.isLarge
+    if (isUpkeep) {
+      parts.seedContact.tick()
+      parts.refusals.tick(nowMs)
+      this.#completeJoin(nowMs)
+      parts.forwarder.isInLargeCluster = membership.mode.isLarge
+    }
     parts.requestRouter.tick(nowMs)
     for (const id of membership.tick(nowMs)) {
       this.#forget(id)
       parts.outbox.emit({ type: 'member_forgotten', id })
     }
+    if (isUpkeep) this.#followChanges(nowMs)
+    parts.gossiper.tick(nowMs)
+    if (isUpkeep) parts.entries.tick(nowMs)
+    const ticks = tickSchedule.endTick(nowMs)
+    const reachesAll = membership.unreachable(nowMs).size === 0
+    parts.state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll, ticks / SWEEP_TICKS_MIN)
+    return isUpkeep
+  }
+
+  #followChanges(nowMs: number): void {
+    const parts = this.#parts
     parts.evidenceSources.tick(nowMs)
     parts.lostCopies.tick(nowMs)
     parts.membershipSync.tick(nowMs)
-    membership.updateMode(nowMs)
+    parts.membership.updateMode(nowMs)
     parts.antiEntropy.tick(() => this.#linkedRingMembers(), nowMs)
     parts.handOverReceiver.tick()
     parts.pusher.tick(nowMs)
     parts.handOver.requestConfirmations(nowMs)
-    parts.gossiper.tick(nowMs)
-    parts.entries.tick(nowMs)
-    const ticks = parts.tickSchedule.endTick(nowMs)
-    const reachesAll = membership.unreachable(nowMs).size === 0
-    parts.state.sweep(ticks * SWEEP_ROWS_PER_TICK, nowMs, reachesAll, ticks / SWEEP_TICKS_MIN)
   }
 
   /** When `tick` must be called next. Every check and message can change it. */
@@ -319,7 +342,10 @@ export class Replica {
       outbox.emit(event)
     }
     const effects = outbox.takeEffects()
-    for (const event of effects.events) this.lostCopies.onEvent(event, nowMs)
+    for (const event of effects.events) {
+      if (event.type === 'forward_result' || event.type === 'counts_merged') continue
+      this.lostCopies.onEvent(event, nowMs)
+    }
     return effects
   }
 
@@ -331,6 +357,7 @@ export class Replica {
 
   /** See `AntiEntropy.onTablesAdded`. */
   onTablesAdded(nowMs: number): void {
+    this.tickSchedule.onChange(nowMs)
     this.#parts.antiEntropy.onTablesAdded(nowMs)
   }
 

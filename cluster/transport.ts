@@ -29,9 +29,9 @@ export interface Transport {
   broadcast(frame: Uint8Array): void
   /**
    * Queues a frame on the ordered stream to `to`. Returns false if there is no link; then nothing
-   * was sent.
+   * was sent. `isAlone`: no further frame is about to follow, so this one need not wait to share a write.
    */
-  send(to: NodeId, frame: Uint8Array): boolean
+  send(to: NodeId, frame: Uint8Array, isAlone?: boolean): boolean
   /**
    * Whether earlier frames still wait to be sent to this peer, so that a long transfer should wait.
    * Adapters without queues omit it.

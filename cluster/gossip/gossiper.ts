@@ -1,7 +1,8 @@
 import { type Counts, NO_COUNTS } from '../../crdt/counts.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { GossipMessage, MemberRecord } from '../message.ts'
+import type { GossipMessage, MemberRecord, RefusedKey } from '../message.ts'
 import type { Outbox } from '../outbox.ts'
+import type { RefusedKeysHandler } from '../replica-options.ts'
 import type { ReplicaSets } from '../replication/replica-sets.ts'
 import { FRAME_RUMOURS_MAX } from '../wire/resource-limits.ts'
 import type { GossipSchedule } from './gossip-schedule.ts'
@@ -16,6 +17,9 @@ export class Gossiper {
   readonly #replicaSets: ReplicaSets
   readonly #outbox: Outbox
   readonly #recipients: RoundRecipients
+  readonly #refusedKeys: RefusedKeysHandler | undefined
+  /** All frames of one moment carry the same refused keys. */
+  #refused: { atMs: number; keys: readonly RefusedKey[] | undefined } | undefined
 
   constructor(
     membership: Membership,
@@ -23,7 +27,9 @@ export class Gossiper {
     heartbeats: Heartbeats,
     replicaSets: ReplicaSets,
     outbox: Outbox,
+    refusedKeys?: RefusedKeysHandler,
   ) {
+    this.#refusedKeys = refusedKeys
     this.#membership = membership
     this.#replicaSets = replicaSets
     this.#schedule = schedule
@@ -139,7 +145,11 @@ export class Gossiper {
     sequence: number,
     nowMs: number,
   ): GossipMessage {
-    return { type: 'gossip', ...this.#heartbeats.current(nowMs), sequence, members, counts }
+    if (this.#refused?.atMs !== nowMs)
+      this.#refused = { atMs: nowMs, keys: this.#refusedKeys?.take(nowMs) }
+    const { incarnation, sentMs, view } = this.#heartbeats.current(nowMs)
+    const refusedKeys = this.#refused.keys
+    return { type: 'gossip', incarnation, sentMs, view, sequence, members, counts, refusedKeys }
   }
 }
 

@@ -31,7 +31,11 @@ export class RoundRecipients {
   defers(hashHi: number, recipient: Recipient, nowMs: number): boolean {
     const selected = this.#selected
     if (selected === undefined || recipient === 'all' || selected.has(recipient)) return false
-    if (!this.#mayWait(hashHi, recipient, nowMs)) return false
+    const { placement, self } = this.#membership
+    // An owner needs the counts of a fallback at once.
+    if (placement.owner(hashHi) !== self.id) return false
+    if (this.#waiting.has(recipient)) return true
+    if (!this.#mayWait(recipient, nowMs)) return false
     if (this.#freePlaces > 0) {
       this.#freePlaces -= 1
       selected.add(recipient)
@@ -41,13 +45,11 @@ export class RoundRecipients {
     return true
   }
 
-  /** An owner needs the counts of a fallback at once. So does a joiner, and a silent peer has no turn. */
-  #mayWait(hashHi: number, peer: NodeId, nowMs: number): boolean {
+  /** A joiner needs counts at once, and a silent peer has no turn. */
+  #mayWait(peer: NodeId, nowMs: number): boolean {
     const membership = this.#membership
-    const { placement, self } = membership
     return (
-      placement.owner(hashHi) === self.id &&
-      placement.has(peer) &&
+      membership.placement.has(peer) &&
       membership.isLinked(peer) &&
       !membership.hasMissedHeartbeat(peer, nowMs)
     )

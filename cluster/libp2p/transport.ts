@@ -406,8 +406,8 @@ class Libp2pAdapter implements Libp2pTransport {
     this.#pendingBroadcasts.add(published)
   }
 
-  send(to: NodeId, frame: Uint8Array): boolean {
-    return this.#links.send(to, frame)
+  send(to: NodeId, frame: Uint8Array, isAlone?: boolean): boolean {
+    return this.#links.send(to, frame, isAlone)
   }
 
   isCongested(to: NodeId): boolean {

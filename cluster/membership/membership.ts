@@ -3,7 +3,7 @@ import type { ClusterEvent } from '../event.ts'
 import { type ContactList, isGone, type MemberRecord, type MemberState } from '../message.ts'
 import { EMPTY_RING_VIEW, type Placement } from '../ring/placement.ts'
 import type { Ring } from '../ring/ring.ts'
-import { FORGET_AFTER_MS, returnMs } from '../timing.ts'
+import { FORGET_AFTER_MS, largeRestTickMs, returnMs } from '../timing.ts'
 import { MEMBERS_MAX, REFUTATION_MAX } from '../wire/resource-limits.ts'
 import type { Absence } from './absence.ts'
 import { START_AHEAD_MS_MAX } from './clock-offsets.ts'
@@ -63,7 +63,7 @@ export class Membership {
   readonly rumours = new RumourQueue()
   /** The liveness of no member changes before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
-  onStandingChanged: () => void = () => undefined
+  onStandingChanged: (nowMs: number) => void = () => undefined
   #self: MemberRecord
   readonly #forgetAfterMs: number
   readonly #members = new Map<NodeId, Member>()
@@ -99,7 +99,7 @@ export class Membership {
       mode: this.mode,
       lastContactMs: (id) => this.failureDetector.lastContactMs(id),
       onSizeChanged: () => this.#onSizeChanged(),
-      onStandingChanged: () => this.onStandingChanged(),
+      onStandingChanged: (atMs) => this.onStandingChanged(atMs),
     })
     this.ring = this.#roster.ring
     this.votes = this.#roster.votes
@@ -407,7 +407,9 @@ export class Membership {
   tick(nowMs: number): readonly NodeId[] {
     const clockWentBack = nowMs < this.#lastTickMs
     this.#lastTickMs = nowMs
-    if (nowMs < this.nextCheckMs && !clockWentBack) return NO_MEMBERS
+    // Contacts have usually come meanwhile. So a check that would be due before the next round needs no tick of its own.
+    const aheadMs = this.mode.isLarge ? largeRestTickMs(this.gossipIntervalMs) : 0
+    if (nowMs + aheadMs < this.nextCheckMs && !clockWentBack) return NO_MEMBERS
     this.nextCheckMs = Number.POSITIVE_INFINITY
     const forgotten: NodeId[] = []
     for (const [id, member] of this.#members) {

@@ -14,7 +14,7 @@ interface RosterDependencies {
   lastContactMs(id: NodeId): number | undefined
   /** The cluster has become large or small. */
   onSizeChanged(): void
-  onStandingChanged(): void
+  onStandingChanged(nowMs: number): void
 }
 
 /**
@@ -149,7 +149,7 @@ export class Roster {
     include(this.#nodes, id, isNode)
     this.#dependencies.mode.setNodes(this.#nodes.size)
     this.followMode(nowMs)
-    this.#dependencies.onStandingChanged()
+    this.#dependencies.onStandingChanged(nowMs)
   }
 
   /** A forgotten member counts as little as one that has ended. */

@@ -34,6 +34,10 @@ export const DECISION_INPUTS = 1 / 8
  * Longer: it takes more of its own stalls for delays of the peers.
  */
 const WAITING_TICK_MS = 50
+/** A node is calm when nothing has changed for this time. All waits that follow a change are shorter. */
+export const CALM_AFTER_MS = 35_000
+/** How often a calm node does its upkeep. */
+export const UPKEEP_MS = 5_000
 
 /** Messages for which no check waits. They do not end the rest of a node. */
 export const ROUTINE: ReadonlySet<string> = new Set<Message['type']>([
@@ -72,6 +76,8 @@ interface TickScheduleDependencies {
  * Plans the next tick, and detects stalls. A node with work has a tick every `TICK_MS`. Without
  * work it sleeps up to `IDLE_TICK_MS`. After `REST_AFTER_MS` with few checks it rests, and sleeps
  * up to `REST_TICK_MS`.
+ *
+ * Most parts of a node only follow changes. That is its *upkeep*, which a calm node leaves out of most ticks.
  */
 export class TickSchedule {
   readonly #dependencies: TickScheduleDependencies
@@ -87,10 +93,15 @@ export class TickSchedule {
   #countedSinceMs = 0
   /** By how much the planned sleep is longer than `IDLE_TICK_MS`. */
   #restMs = 0
+  #changedMs: number
+  #upkeepMs = Number.NEGATIVE_INFINITY
+  /** Whether an input may have brought work since `#findNext`. Forwards and their replies bring little. */
+  mayHaveWork = true
 
   constructor(dependencies: TickScheduleDependencies, nowMs: number) {
     this.#dependencies = dependencies
     this.#tickedMs = nowMs
+    this.#changedMs = nowMs
     this.busyUntilMs = nowMs + REST_AFTER_MS
     this.dueMs = nowMs + TICK_MS
     this.#unhurriedMs = this.dueMs
@@ -108,6 +119,24 @@ export class TickSchedule {
 
   isBusy(nowMs: number): boolean {
     return nowMs < this.busyUntilMs
+  }
+
+  /** The members, the links or the rules have changed, or the node is not steady. */
+  onChange(nowMs: number): void {
+    this.#changedMs = nowMs
+    this.mayHaveWork = true
+  }
+
+  isCalm(nowMs: number): boolean {
+    return nowMs - this.#changedMs >= CALM_AFTER_MS
+  }
+
+  /** Whether this tick has to do the upkeep. */
+  takeUpkeep(nowMs: number): boolean {
+    const mayWait = this.isCalm(nowMs) && nowMs - this.#upkeepMs < UPKEEP_MS
+    if (mayWait && !this.#hasWork && this.#nextStepMs === Number.POSITIVE_INFINITY) return false
+    this.#upkeepMs = nowMs
+    return true
   }
 
   /**
@@ -128,7 +157,13 @@ export class TickSchedule {
    * later again when all forwarded checks are answered, which is usually long before that tick.
    */
   nextMs(nowMs: number): number {
-    if (this.#unhurriedMs > nowMs + TICK_MS) {
+    const { state, keyQueues } = this.#dependencies
+    const hasNews =
+      this.mayHaveWork ||
+      nowMs < this.busyUntilMs ||
+      state.flushRequested ||
+      keyQueues.routedCount > 0
+    if (hasNews && this.#unhurriedMs > nowMs + TICK_MS) {
       this.#unhurriedMs = Math.min(this.#unhurriedMs, this.#findNext(nowMs))
     }
     // A tick that is overdue stays so, because its delay shows a stall.
@@ -169,6 +204,7 @@ export class TickSchedule {
 
   #findNext(nowMs: number): number {
     const soonMs = nowMs + TICK_MS
+    this.mayHaveWork = !this.isCalm(nowMs)
     if (this.#hasWork) return soonMs
     const { membership, heartbeats, gossipSchedule } = this.#dependencies
     const dueMs = Math.min(

@@ -118,103 +118,70 @@ export function hasOptions(check: ForwardedCheck): boolean {
   return (option ?? check.atLimitForMs ?? check.waitedMs) !== undefined
 }
 
+/**
+ * The optional fields of a frame with checks, in their order. Each has the index of a check before its values.
+ * Modifiers are `maxWaitMs` plus 1, or 0 without it, and 1 for a low priority. For example, `[2, 501, 0]`: the
+ * third check may wait 500 ms. An account is its billing day or 0, and its `usage`.
+ */
+const [LEASES, TRACES, MODIFIERS, SETTLEMENTS, EXPIRIES, ACCOUNTS, AT_LIMIT, WAITS] = [
+  0, 1, 2, 3, 4, 5, 6, 7,
+] as const
+type Field = unknown[]
+type OptionFields = [Field, Field, Field, Field, Field, Field, Field, Field]
+type Writable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
+
 /** The optional fields at the end of a frame, up to the last one that is not empty. */
 export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[] {
-  const fields = [
-    encodeNumbers(checks, 'requestedLeaseTokens'),
-    encodeTraces(checks),
-    encodeModifiers(checks),
-    encodeSettlements(checks),
-    encodeNumbers(checks, 'validForMs'),
-    encodeAccounts(checks),
-    encodeNumbers(checks, 'atLimitForMs'),
-    encodeNumbers(checks, 'waitedMs'),
-  ]
-  return fields.slice(0, fields.findLastIndex((field) => field.length > 0) + 1)
-}
-
-/** The index and the value of each check that has this field. */
-function encodeNumbers(
-  checks: readonly ForwardedCheck[],
-  field: 'requestedLeaseTokens' | 'validForMs' | 'atLimitForMs' | 'waitedMs',
-): number[] {
-  const flat: number[] = []
-  checks.forEach(({ [field]: value }, at) => {
-    if (value !== undefined) flat.push(at, value)
-  })
-  return flat
-}
-
-/**
- * Three numbers for each check with modifiers: its index; `maxWaitMs` plus 1, or 0 without it; and
- * 1 for a low priority, else 0. For example, `[2, 501, 0]`: the third check may wait 500 ms.
- */
-function encodeModifiers(checks: readonly ForwardedCheck[]): number[] {
-  const flat: number[] = []
-  checks.forEach(({ modifiers }, at) => {
+  const fields: OptionFields = [[], [], [], [], [], [], [], []]
+  for (let at = 0; at < checks.length; at++) {
+    const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = checks[
+      at
+    ] as ForwardedCheck
+    const { atLimitForMs, waitedMs } = checks[at] as ForwardedCheck
+    if (requestedLeaseTokens !== undefined) fields[LEASES].push(at, requestedLeaseTokens)
+    if (trace !== undefined && fields[TRACES].length < FRAME_TRACES_MAX)
+      fields[TRACES].push([at, trace.traceId, trace.spanId])
     if (modifiers !== undefined)
-      flat.push(at, (modifiers.maxWaitMs ?? -1) + 1, +modifiers.isLowPriority)
-  })
-  return flat
-}
-
-/** The indexes of the checks that settle a reservation. */
-function encodeSettlements(checks: readonly ForwardedCheck[]): number[] {
-  const flat: number[] = []
-  checks.forEach(({ isSettlement }, at) => {
-    if (isSettlement) flat.push(at)
-  })
-  return flat
-}
-
-/** Three numbers for each check with an account: its index, its billing day or 0, and its `usage`. */
-function encodeAccounts(checks: readonly ForwardedCheck[]): number[] {
-  const flat: number[] = []
-  checks.forEach(({ account }, at) => {
+      fields[MODIFIERS].push(at, (modifiers.maxWaitMs ?? -1) + 1, +modifiers.isLowPriority)
+    if (isSettlement) fields[SETTLEMENTS].push(at)
+    if (validForMs !== undefined) fields[EXPIRIES].push(at, validForMs)
     if (account !== undefined)
-      flat.push(at, account.billingDay ?? 0, USAGE_REQUESTS.indexOf(account.usage))
-  })
-  return flat
+      fields[ACCOUNTS].push(at, account.billingDay ?? 0, USAGE_REQUESTS.indexOf(account.usage))
+    if (atLimitForMs !== undefined) fields[AT_LIMIT].push(at, atLimitForMs)
+    if (waitedMs !== undefined) fields[WAITS].push(at, waitedMs)
+  }
+  while (fields.at(-1)?.length === 0) fields.pop()
+  return fields
 }
 
 /** Adds the optional fields at the end of the frame to the checks. */
 export function decodeCheckOptions(frame: FrameReader, checks: ForwardedCheck[]): ForwardedCheck[] {
-  if (frame.isAtEnd) return checks
-  const requests = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeLeaseRequest))
-  for (const { at, tokens } of requests ?? []) {
-    checks[at] = { ...itemAt(checks, at), requestedLeaseTokens: tokens }
-  }
-  const traces = frame.optional((item) => item.list(FRAME_TRACES_MAX, decodeTrace))
-  for (const { at, trace } of traces ?? []) checks[at] = { ...itemAt(checks, at), trace }
-  const allModifiers = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeModifiers))
-  for (const { at, modifiers } of allModifiers ?? [])
-    checks[at] = { ...itemAt(checks, at), modifiers }
-  const settlements = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeIndex))
-  for (const at of settlements ?? []) checks[at] = { ...itemAt(checks, at), isSettlement: true }
-  const expiries = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeExpiry))
-  for (const { at, validForMs } of expiries ?? [])
-    checks[at] = { ...itemAt(checks, at), validForMs }
-  const accounts = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeAccount))
-  for (const { at, account } of accounts ?? []) Object.assign(itemAt(checks, at), { account })
-  for (const field of ['atLimitForMs', 'waitedMs'] as const) {
-    const durations = frame.optional((item) => item.tuples(FRAME_CHECKS_MAX, decodeDuration))
-    for (const { at, ms } of durations ?? []) Object.assign(itemAt(checks, at), { [field]: ms })
+  for (let field = 0; field <= WAITS && !frame.isAtEnd; field++) {
+    if (frame.skipIfEmpty()) continue
+    if (field === TRACES) frame.list(FRAME_TRACES_MAX, (item) => decodeOption(item, field, checks))
+    else frame.tuples(FRAME_CHECKS_MAX, (item) => decodeOption(item, field, checks))
   }
   return checks
 }
 
-function decodeDuration(item: FrameReader): { readonly at: number; readonly ms: number } {
-  return { at: decodeIndex(item), ms: item.uint() }
-}
-
-/** The traced checks: the index of the check and its span. */
-function encodeTraces(checks: readonly ForwardedCheck[]): unknown[] {
-  const traces: unknown[] = []
-  checks.forEach(({ trace }, at) => {
-    if (trace !== undefined && traces.length < FRAME_TRACES_MAX)
-      traces.push([at, trace.traceId, trace.spanId])
-  })
-  return traces
+function decodeOption(item: FrameReader, field: number, checks: readonly ForwardedCheck[]): void {
+  const check: Writable<ForwardedCheck> = itemAt(checks, decodeIndex(item))
+  if (field === AT_LIMIT) check.atLimitForMs = item.uint()
+  else if (field === WAITS) check.waitedMs = item.uint()
+  else if (field === LEASES) check.requestedLeaseTokens = item.uint(LEASE_TOKENS_MAX)
+  else if (field === SETTLEMENTS) check.isSettlement = true
+  else if (field === EXPIRIES) check.validForMs = item.uint(FORWARD_STALE_MS)
+  else if (field === TRACES)
+    check.trace = { traceId: hexadecimal(item, 32), spanId: hexadecimal(item, 16) }
+  else if (field === MODIFIERS) {
+    const wait = item.uint(SLOT_WAIT_MS_MAX + 1)
+    const maxWaitMs = wait === 0 ? undefined : wait - 1
+    check.modifiers = { maxWaitMs, isLowPriority: item.uint(1) === 1 }
+  } else {
+    const billingDay = item.uint(TIME_MS_MAX) || undefined
+    const usage = USAGE_REQUESTS[item.uint(USAGE_REQUESTS.length - 1)] as Account['usage']
+    check.account = { billingDay, usage }
+  }
 }
 
 /** The issued leases, with the index of the decision. */
@@ -313,13 +280,6 @@ function decodeEndedPeriod(item: FrameReader) {
   }
 }
 
-function decodeAccount(item: FrameReader) {
-  const at = decodeIndex(item)
-  const billingDay = item.uint(TIME_MS_MAX) || undefined
-  const usage = USAGE_REQUESTS[item.uint(USAGE_REQUESTS.length - 1)] as Account['usage']
-  return { at, account: { billingDay, usage } }
-}
-
 function decodeUsage(item: FrameReader) {
   const at = decodeIndex(item)
   const length = item.uint(RULE_LIMITS_MAX)
@@ -330,26 +290,6 @@ function decodeUsage(item: FrameReader) {
 
 function decodeIndex(item: FrameReader): number {
   return item.uint(FRAME_CHECKS_MAX - 1)
-}
-
-function decodeExpiry(item: FrameReader) {
-  return { at: decodeIndex(item), validForMs: item.uint(FORWARD_STALE_MS) }
-}
-
-function decodeLeaseRequest(item: FrameReader) {
-  return { at: item.uint(FRAME_CHECKS_MAX - 1), tokens: item.uint(LEASE_TOKENS_MAX) }
-}
-
-function decodeModifiers(item: FrameReader) {
-  const at = item.uint(FRAME_CHECKS_MAX - 1)
-  const wait = item.uint(SLOT_WAIT_MS_MAX + 1)
-  const maxWaitMs = wait === 0 ? undefined : wait - 1
-  return { at, modifiers: { maxWaitMs, isLowPriority: item.uint(1) === 1 } }
-}
-
-function decodeTrace(item: FrameReader) {
-  const at = item.uint(FRAME_CHECKS_MAX - 1)
-  return { at, trace: { traceId: hexadecimal(item, 32), spanId: hexadecimal(item, 16) } }
 }
 
 function hexadecimal(item: FrameReader, length: number): string {

@@ -117,6 +117,14 @@ export class FrameReader {
     return isNext
   }
 
+  /** Skips the next field if it is nil or an empty array. Returns whether it was. */
+  skipIfEmpty(): boolean {
+    const field = this.#fields[this.#index]
+    const isEmpty = field === null || (Array.isArray(field) && field.length === 0)
+    if (isEmpty) this.#index += 1
+    return isEmpty
+  }
+
   /** Reads an optional field. Undefined if the fields end here, or if the field is nil. */
   optional<Value>(read: (item: FrameReader) => Value): Value | undefined {
     if (this.isAtEnd || this.skipIf(null)) return undefined

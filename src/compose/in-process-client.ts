@@ -63,11 +63,11 @@ import {
   traceparentOf,
 } from '../sdk/client/base-client.ts'
 import { checkFieldWarnings } from '../sdk/client/check-fields.ts'
-import type { CallOptions, Check } from '../sdk/client/client.ts'
+import type { CallOptions, Check, StepsCheck } from '../sdk/client/client.ts'
 import { DEADLINE_MS_DEFAULT } from '../sdk/client/client-options.ts'
 import { LimiterFailure } from '../sdk/client/failure.ts'
 import { problemOutcome } from '../sdk/client/http/outcome.ts'
-import { descriptorTexts, fittingKey, keyText } from '../sdk/client/keys.ts'
+import { descriptorTexts, fittingKey, keyText, SHORT_LENGTH_MAX } from '../sdk/client/keys.ts'
 import type { DecidedKeys } from '../sdk/client/keys-answer.ts'
 import {
   type AdjustmentBody,
@@ -139,6 +139,32 @@ export class InProcessClient extends BaseClient {
     this.#node.metrics.untrustedProxyRequests.inc(1)
   }
 
+  /** Most checks have only a key and the name of a rule. They need no body and no schema. */
+  override check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer> {
+    const node = this.#node
+    if (options !== undefined || !isPlain(check, node.book()) || node.isClosed())
+      return super.check(check, options)
+    const input = { rule: check.rule, key: check.key, timeoutMs: this.#plainContext.timeoutMs }
+    let result: RuleCheckResult | Promise<RuleCheckResult>
+    try {
+      result = node.checks.check(input)
+    } catch (error) {
+      result = Promise.reject(error)
+    }
+    if (
+      !(result instanceof Promise) &&
+      result.type === 'answer' &&
+      result.decidedBy !== 'replica'
+    ) {
+      if (this.failureCount > 0) this.endOutage()
+      return Promise.resolve(this.#withHeaders(result, false))
+    }
+    return this.#call(this.checkHandling<NodeAnswer>(input, options), {
+      decide: () => (result instanceof Promise ? result : this.#spareShadow(result, input)),
+      reply: (known) => this.#withHeaders(answerOf(known), false),
+    })
+  }
+
   async checkRequest(request: RequestCheck, options?: CallOptions): Promise<ClientAnswer> {
     assertObeyed(request)
     const descriptors = descriptorTexts(request.descriptors) ?? {}
@@ -183,7 +209,7 @@ export class InProcessClient extends BaseClient {
   ): Promise<Result> {
     const isHeld = waits && Boolean(body.maxWaitMs)
     return this.#call(handling, {
-      decide: (context) => this.#check(this.#validCheck(body), context),
+      decide: (context) => this.#check(validBody(AnyCheckBody, body) as SingleCheck, context),
       reply: (result) => {
         if (isHeld) this.#assertHeldToEnd(result)
         return this.#withHeaders(answerOf(result), isJoint(body))
@@ -299,21 +325,6 @@ export class InProcessClient extends BaseClient {
     })
   }
 
-  /** Most checks have only a key, which fits already, and the name of a rule. They need no schema. */
-  #validCheck(body: CheckBody): SingleCheck {
-    const { rule, key, cost, descriptors, limits, compare, maxWaitMs, usage } = body as Check
-    const hasOnlyKey =
-      cost === undefined &&
-      descriptors === undefined &&
-      limits === undefined &&
-      compare === undefined &&
-      maxWaitMs === undefined &&
-      usage === undefined &&
-      !('all' in body)
-    const isValid = hasOnlyKey && key !== undefined && this.book.simpleCost(rule) !== undefined
-    return (isValid ? body : validBody(AnyCheckBody, body)) as SingleCheck
-  }
-
   #check(body: SingleCheck, context: CheckContext): RuleCheckResult | Promise<RuleCheckResult> {
     const input = toCheckInput(body, context)
     const result = this.#node.checks.check(input)
@@ -403,6 +414,16 @@ export class InProcessClient extends BaseClient {
     if (body.code === 'overloaded') this.#overloadedUntilMs = performance.now() + RETRY_MS
     return setImmediate(handling.fallback(outcome))
   }
+}
+
+function isPlain(check: unknown, book: RuleBook): check is { rule: string; key: string } {
+  const fields = check as Readonly<Record<string, unknown>> | undefined
+  if (fields?.constructor !== Object) return false
+  for (const name in fields)
+    if (name !== 'rule' && name !== 'key' && fields[name] !== undefined) return false
+  const { rule, key } = fields
+  const fits = typeof key === 'string' && key.length > 0 && key.length <= SHORT_LENGTH_MAX
+  return fits && book.simpleCost(rule as string) !== undefined
 }
 
 function answerOf(result: RuleCheckResult): RuleAnswer {

@@ -33,7 +33,7 @@ export class PreviousRelease {
       this.#witnesses[hasOlderMembers ? 'add' : 'delete'](peer)
       this.#update()
     })
-    driver.onHousekeeping(() => this.#update())
+    driver.onUpkeep(() => this.#update())
   }
 
   changeRules(book: RuleBook): void {

@@ -82,7 +82,7 @@ export function openInsight(
     { status, refusals: replica.refusals, keyring, log },
     driver.timeMs(),
   )
-  driver.onHousekeeping((tickMs) => startProblems.tick(tickMs))
+  driver.onUpkeep((tickMs) => startProblems.tick(tickMs))
   registerStartProblem(metrics.registry, () => startProblems.current?.cause)
 
   const quotaStreams = new Set<QuotaStreamView>()
@@ -103,7 +103,7 @@ export function openInsight(
     nowMs,
     onDefect: driver.onDefect,
   })
-  driver.onHousekeeping((tickMs) => clusterTimeline.tick(tickMs))
+  driver.onUpkeep((tickMs) => clusterTimeline.tick(tickMs))
   timeline.subscribe((type) => {
     if (type === 'running') clusterTimeline.copySoon()
   })

@@ -55,10 +55,6 @@ export interface DriverDependencies {
 
 export type TickListener = (nowMs: number) => void
 
-/** A node is calm when nothing has changed for this time. It is longer than the waits of a start. */
-const CALM_AFTER_MS = 20_000
-const HOUSEKEEPING_MS = 5_000
-
 /**
  * Gives the core time and sockets. It passes checks, frames and ticks to the state machine, and
  * carries out the effects that it returns. `Scheduler` says when frames and ticks have their turn.
@@ -86,23 +82,20 @@ export class Driver implements LimiterBackend {
   readonly #queries: ClusterQueries | undefined
   readonly #peerMessages: PeerMessages | undefined
   readonly #tickListeners: TickListener[] = []
-  readonly #housekeepers: TickListener[] = []
+  readonly #upkeepListeners: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
   readonly #descriptionListeners: ((peer: NodeId) => void)[] = []
   readonly #endListeners: (() => void)[] = []
   readonly #pendingAnswers: PendingAnswers
   readonly #flushScheduler = new FlushScheduler(
     AsyncLocalStorage.bind(this.#contain(() => this.#flushEffects())),
-    () => this.#isCalm(),
+    () => this.#hasLittleWork(this.timeMs()),
   )
   readonly #scheduler: Scheduler
   readonly #tickTimer: TickTimer
   #stopWatchingAccepts: (() => void) | undefined
   #phase: 'created' | 'started' | 'stopped' = 'created'
   #evictedKeys = 0
-  /** When the node has last been unsteady, or has had other members or rules. */
-  #changedMs: number
-  #housekeptMs = 0
   #hasTurnFailed = false
 
   constructor(dependencies: DriverDependencies) {
@@ -133,8 +126,7 @@ export class Driver implements LimiterBackend {
     })
     this.#tickTimer = new TickTimer(() => this.#scheduler.onTickDue(), load)
     this.#memberLog = new MemberLog(log, membership)
-    this.#changedMs = this.timeMs()
-    this.onHousekeeping((nowMs) => {
+    this.onUpkeep((nowMs) => {
       this.#memberLog.tick(nowMs)
       this.#carriedUse.tick(nowMs)
     })
@@ -150,9 +142,9 @@ export class Driver implements LimiterBackend {
     this.#tickListeners.push(this.#contain(listener))
   }
 
-  /** Like `onTick`, for work that only follows changes. A calm node does it every `HOUSEKEEPING_MS`. */
-  onHousekeeping(listener: TickListener): void {
-    this.#housekeepers.push(this.#contain(listener))
+  /** Like `onTick`, for work that only follows changes. It runs after the core, and a calm node leaves it out of most ticks. */
+  onUpkeep(listener: TickListener): void {
+    this.#upkeepListeners.push(this.#contain(listener))
   }
 
   get load(): Load {
@@ -261,7 +253,6 @@ export class Driver implements LimiterBackend {
     this.#metrics.checks.catchUp()
     const previous = this.#book
     this.#book = book
-    this.#changedMs = this.timeMs()
     this.#carriedUse.changeRules(previous)
     this.#metrics.setRules(book)
     // Stored limits change the rules while the node is put together. Its first events have to wait
@@ -366,8 +357,7 @@ export class Driver implements LimiterBackend {
   }
 
   /** Not after a deadline: the flush must then wait until all sockets are read, which may have the answer. */
-  #isCalm(): boolean {
-    const nowMs = this.timeMs()
+  #hasLittleWork(nowMs: number): boolean {
     return !this.core.replica.isBusy(nowMs) && nowMs < this.core.nextDeadlineMs
   }
 
@@ -402,13 +392,15 @@ export class Driver implements LimiterBackend {
     if (message === undefined) return
     const { peerMetadata } = this.core.replica
     const hadOtherRules = message.type === 'settings' && peerMetadata.hasOtherRules(from)
-    this.core.receive(from, message, this.timeMs())
+    const nowMs = this.timeMs()
+    this.core.receive(from, message, nowMs)
     if (message.type === 'settings') {
-      this.#changedMs = this.timeMs()
       for (const listener of this.#descriptionListeners) listener(from)
       this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
     }
-    if (!this.core.replica.canWait(message)) this.flushSoon()
+    const isAwaited = message.type === 'forward' || message.type === 'reply'
+    if (isAwaited && this.#hasLittleWork(nowMs)) this.#flushEffects()
+    else if (!this.core.replica.canWait(message)) this.flushSoon()
   }
 
   /** Returns undefined if `work` throws. */
@@ -452,29 +444,22 @@ export class Driver implements LimiterBackend {
     this.load.onTick(lagMs, nowMs)
     this.#metrics.observeTick(lagMs / 1_000, nowMs)
     for (const listener of this.#tickListeners) listener(nowMs)
-    this.#keepHouse(nowMs)
-    this.#tickCore(nowMs)
+    if (this.#tickCore(nowMs) !== false) {
+      for (const listener of this.#upkeepListeners) listener(nowMs)
+      this.#countEvictions()
+    }
     this.#flushEffects()
-    this.#countEvictions()
     if (this.core.shutdown.stage === 'ended')
       for (const listener of this.#endListeners.splice(0)) listener()
   }
 
   readonly #tickCore = this.#contain((nowMs: number) => this.core.tick(nowMs))
 
-  readonly #keepHouse = this.#contain((nowMs: number) => {
-    if (this.core.replica.steadyUntilMs(nowMs) === nowMs) this.#changedMs = nowMs
-    const isCalm = nowMs - this.#changedMs >= CALM_AFTER_MS
-    if (isCalm && nowMs - this.#housekeptMs < HOUSEKEEPING_MS) return
-    this.#housekeptMs = nowMs
-    for (const listener of this.#housekeepers) listener(nowMs)
-  })
-
   /** Carries out all effects since the last flush. */
   #flushEffects(): void {
     const nowMs = this.timeMs()
     const effects = this.core.drain(nowMs)
-    for (const outbound of effects.messages) this.#send(outbound)
+    for (const outbound of effects.messages) this.#send(outbound, effects.messages.length === 1)
     for (const event of effects.events) this.#onClusterEvent(event)
     for (const { id, answer } of effects.answers) this.#pendingAnswers.resolve(id, answer)
     const timer = this.#tickTimer
@@ -496,13 +481,14 @@ export class Driver implements LimiterBackend {
     this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
   }
 
-  readonly #send = this.#contain((outbound: OutboundMessage) => this.#peerMessages?.send(outbound))
+  readonly #send = this.#contain((outbound: OutboundMessage, isOnly: boolean) =>
+    this.#peerMessages?.send(outbound, isOnly),
+  )
 
   readonly #onClusterEvent = this.#contain((event: ClusterEvent) => {
     recordClusterEvent(event, this.#metrics, this.#log, this.#memberLog, this.#tracing)
     // These come with most frames, and concern only metrics and traces.
     if (event.type === 'forward_result' || event.type === 'counts_merged') return
-    this.#changedMs = this.timeMs()
     for (const listener of this.#eventListeners) listener(event)
     if (this.#transport) maintainLinks(this.#transport, this.core.replica.membership, event)
     if (event.type === 'member_forgotten') this.#peerMessages?.forget(event.id)

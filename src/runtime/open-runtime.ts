@@ -71,7 +71,7 @@ export function openRuntime(dependencies: RuntimeDependencies): Runtime {
   })
   const overshootLog = new OvershootLog(driver, log)
   driver.onClusterEvent((event) => timeline.onClusterEvent(event, driver.timeMs()))
-  driver.onHousekeeping((nowMs) => {
+  driver.onUpkeep((nowMs) => {
     recorders.tick(nowMs)
     status.overshootForwards.tick(nowMs)
     overshootLog.tick(nowMs)

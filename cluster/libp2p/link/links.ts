@@ -200,8 +200,8 @@ export class Links {
     this.#channels.get(peer)?.keepalive.send()
   }
 
-  send(peer: NodeId, frame: Uint8Array): boolean {
-    return this.#channels.get(peer)?.send(frame) ?? false
+  send(peer: NodeId, frame: Uint8Array, isAlone?: boolean): boolean {
+    return this.#channels.get(peer)?.send(frame, 'message', isAlone) ?? false
   }
 
   /** Returns false unless the link is a socket with room: gossip must not delay checks or end a link. */

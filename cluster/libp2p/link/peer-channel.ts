@@ -10,7 +10,7 @@ export interface PeerChannel {
   readonly queuedBytes: number
   readonly keepalive: Keepalive
   /** Queues a copy of the frame. Returns false if the channel is closed; then nothing is sent. */
-  send(frame: Uint8Array, kind?: FrameKind): boolean
+  send(frame: Uint8Array, kind?: FrameKind, isAlone?: boolean): boolean
   /**
    * Transfers frames until the peer ends the channel or `abort` is called. Resolves to the error if
    * one was the reason. `onFrame` is never called after that, nor after `abort`.

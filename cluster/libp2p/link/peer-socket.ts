@@ -47,18 +47,18 @@ export class PeerSocket implements PeerChannel {
     return this.#socket.writableLength
   }
 
-  send(frame: Uint8Array, kind?: FrameKind): boolean {
-    return this.#write(encodeFrame(frame, kind))
+  send(frame: Uint8Array, kind?: FrameKind, isAlone?: boolean): boolean {
+    return this.#write(encodeFrame(frame, kind), isAlone)
   }
 
-  #write(encoded: Uint8Array): boolean {
+  #write(encoded: Uint8Array, isAlone = false): boolean {
     if (!this.#isOpen || this.#socket.writableEnded) return false
     const queuedBytes = this.#socket.writableLength + encoded.byteLength
     if (queuedBytes > SEND_QUEUE_BYTES_MAX) {
       this.abort(new SendQueueFullError(queuedBytes))
       return false
     }
-    this.#corkWrites()
+    if (!isAlone) this.#corkWrites()
     this.#socket.write(encoded)
     this.keepalive.onSent()
     return true

@@ -100,7 +100,7 @@ export class KeyChanges {
     await changes.#loadFile()
     if (hasChanged) changes.#merge(former.usage())
     changes.#tickChoice(driver.timeMs())
-    driver.onHousekeeping((nowMs) => changes.#tick(nowMs))
+    driver.onUpkeep((nowMs) => changes.#tick(nowMs))
     return changes
   }
 

@@ -84,7 +84,7 @@ export class CountExports {
     this.#runtime = runtime
     this.#pacer = pacer
     runtime.queries.answer(PAGE, (question) => this.#answer(question))
-    runtime.driver.onHousekeeping((nowMs) => {
+    runtime.driver.onUpkeep((nowMs) => {
       for (const [id, { askedMs }] of this.#exports)
         if (nowMs - askedMs > IDLE_MS) this.#exports.delete(id)
     })

@@ -290,20 +290,24 @@ export class Limiter {
    * counts does get them.
    */
   countsOf(keys: readonly KeyRef[], by: CountsAuthor, nowMs: number): Counts {
-    const writer = this.#newWriter(nowMs)
+    let writer: CountsWriter | undefined
     const slots = this.slots?.table.keyCount ? this.slots : undefined
     for (const key of keys) {
       const state = this.rule(key.rule)
       const store =
         by.type === 'self' && state?.hasOvershoot ? this.#shownStore(state, key) : state?.store
-      if (store !== undefined) writer.addRecentRows(store, key, by)
-      if (slots === undefined || slots.table.find(key.hashHi, key.hashLo) === NO_ROW) continue
+      const hasKey = store !== undefined && store.table.find(key.hashHi, key.hashLo) !== NO_ROW
+      const hasSlots = slots !== undefined && slots.table.find(key.hashHi, key.hashLo) !== NO_ROW
+      if (!hasKey && !hasSlots) continue
+      writer ??= this.#newWriter(nowMs)
+      if (hasKey) writer.addRecentRows(store, key, by)
+      if (!hasSlots) continue
       writer.addRecentRows(slots, key, by)
       for (const { hi, lo } of derivedKeys({ hi: key.hashHi, lo: key.hashLo })) {
         writer.addRecentRows(slots, { rule: key.rule, hashHi: hi, hashLo: lo }, by)
       }
     }
-    return writer.finish()[0] ?? NO_COUNTS
+    return writer?.finish()[0] ?? NO_COUNTS
   }
 
   /** The table in which this node counts the key, if peers answer by these counts. */

@@ -10,9 +10,12 @@ import type { Allotments } from './allotments/allotments.ts'
 import type { CountedCheck } from './counted-check.ts'
 import { adoptRefusal, recordDecision } from './fair/fair-share.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
+import type { HeldLeases } from './leases/held-leases.ts'
 import { adjustWithShare, decideWithShare, type LimitShare } from './limit-share.ts'
 import type { ModifierSource } from './modifier-source.ts'
 import type { Overshoot } from './overshoot/overshoot.ts'
+
+type Check = CountedCheck | InFlightCheck
 
 /** The parts of a node that take part in a decision. */
 export interface DecidingNode {
@@ -22,6 +25,7 @@ export interface DecidingNode {
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
   readonly overshoot: Overshoot
+  readonly leases: HeldLeases
 }
 
 /** Decides as the owner of the key or in its place, for this node's client or for a peer. */
@@ -29,38 +33,79 @@ export function decideKey(
   node: DecidingNode,
   state: RuleState,
   key: KeyHash,
-  check: CountedCheck | InFlightCheck,
+  check: Check,
   share: LimitShare,
   nowMs: number,
 ): Decision {
+  const known = prepare(node, state, key, check, share, nowMs)
+  if (known !== undefined) return known
+  const decision = decide(node, state, key, check, share, nowMs)
+  record(node, state, key, check, decision, share, nowMs)
+  return decision
+}
+
+/** Brings the key up to date. Returns the decision if that is known without its limits. */
+function prepare(
+  { overshoot, heardRefusals, replica }: DecidingNode,
+  state: RuleState,
+  key: KeyHash,
+  check: Check,
+  share: LimitShare,
+  nowMs: number,
+): Decision | undefined {
   const { action, cost, account } = check
-  const overshoot = state.hasOvershoot ? node.overshoot : undefined
-  overshoot?.lister.formerLimits.record(state, key)
+  if (state.hasOvershoot) {
+    overshoot.sync.bookReportsOf(key, nowMs)
+    if (state.tables !== undefined) overshoot.lister.formerLimits.record(state, key)
+  }
   const unchanged = account && openAccount(state, key, check, account, nowMs)
   if (unchanged !== undefined) return unchanged
   if (state.isFair && action === 'check' && cost > 0) {
-    const refusal = node.heardRefusals.refusalOf(state, key, nowMs)
-    if (refusal !== undefined && !node.replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
-    const forMs = check.atLimitForMs ?? node.heardRefusals.atLimitForMs(state, key, nowMs)
+    const refusal = heardRefusals.refusalOf(state, key, nowMs)
+    if (refusal !== undefined && !replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
+    const forMs = check.atLimitForMs ?? heardRefusals.atLimitForMs(state, key, nowMs)
     if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, share.limit, nowMs)
-  } else if (action === 'reset' || action === 'refund') node.heardRefusals.remove(keyId(key))
+  } else if (action === 'reset' || action === 'refund') heardRefusals.remove(keyId(key))
+  if (state.hasOvershoot) overshoot.owner.beforeDecision(state, key, action, cost, nowMs)
+  return undefined
+}
+
+function decide(
+  node: DecidingNode,
+  state: RuleState,
+  key: KeyHash,
+  check: Check,
+  share: LimitShare,
+  nowMs: number,
+): Decision {
+  const { action, cost } = check
   const modifiers = node.modifiers.ofDecision(state, key, check.modifiers, share)
-  overshoot?.owner.beforeDecision(state, key, action, cost, nowMs)
+  if (action !== 'check') return adjustWithShare(state, action, key, check, share, nowMs, modifiers)
   const waitedMs = state.isFair && modifiers === undefined ? check.waitedMs : undefined
-  const usual =
-    action === 'check'
-      ? (node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
-        (waitedMs ? admitDelayed(state, key, cost, waitedMs, nowMs) : undefined) ??
-        decideWithShare(state, key, cost, share, nowMs, modifiers))
-      : adjustWithShare(state, action, key, check, share, nowMs, modifiers)
-  const takesTokens = action === 'check' && cost > 0
-  const isPlain = takesTokens && modifiers === undefined && share.limit.type === 'unpartitioned'
   const decision =
-    overshoot && isPlain ? overshoot.owner.keepWord(state, key, cost, usual, nowMs) : usual
-  if (action !== 'check') node.allotments.onAdjustment(state, key, check, nowMs)
+    node.allotments.decideAtOwner(state, key, check, share, nowMs) ??
+    (waitedMs ? admitDelayed(state, key, cost, waitedMs, nowMs) : undefined) ??
+    decideWithShare(state, key, cost, share, nowMs, modifiers)
+  if (!state.hasOvershoot || decision.type === 'allowed') return decision
+  const isPlain = cost > 0 && modifiers === undefined && share.limit.type === 'unpartitioned'
+  return isPlain ? node.overshoot.owner.keepWord(state, key, cost, decision, nowMs) : decision
+}
+
+/** Tells the parts that keep something about the key. */
+function record(
+  { allotments, heardRefusals, overshoot }: DecidingNode,
+  state: RuleState,
+  key: KeyHash,
+  check: Check,
+  decision: Decision,
+  share: LimitShare,
+  nowMs: number,
+): void {
+  const { action, cost } = check
+  if (action !== 'check') allotments.onAdjustment(state, key, check, nowMs)
   if (state.isFair)
-    recordDecision(node.heardRefusals.gossip, state, key, check, decision, share.limit, nowMs)
-  overshoot?.lister.afterDecision(state, key, cost, decision, nowMs)
-  if (takesTokens) overshoot?.lister.giveWord(state, key, decision, nowMs)
-  return decision
+    recordDecision(heardRefusals.gossip, state, key, check, decision, share.limit, nowMs)
+  if (!state.hasOvershoot) return
+  overshoot.lister.afterDecision(state, key, cost, decision, nowMs)
+  if (action === 'check' && cost > 0) overshoot.lister.giveWord(state, key, decision, nowMs)
 }

@@ -41,6 +41,8 @@ import { answerDeadline, type CountedCheck } from './counted-check.ts'
 import { decideInFlight } from './decide-in-flight.ts'
 import type { HeardRefusals } from './fair/heard-refusals.ts'
 import { estimateKey } from './key-estimate.ts'
+import { HeldLeases } from './leases/held-leases.ts'
+import { LeaseWay } from './leases/lease-way.ts'
 import { ModifierSource } from './modifier-source.ts'
 import type { CoreNodeOptions } from './node-options.ts'
 import { Overshoot } from './overshoot/overshoot.ts'
@@ -77,6 +79,7 @@ export class Node {
   readonly modifiers: ModifierSource
   readonly allotments: Allotments
   readonly overshoot: Overshoot
+  readonly leases: HeldLeases
   readonly heardRefusals: HeardRefusals
   readonly shutdown: Shutdown
   readonly #id: NodeId
@@ -120,6 +123,18 @@ export class Node {
         receive: (...message) => this.allotments.receive(...message),
         transfer: (...keys) => this.allotments.transfer(...keys),
       },
+      overshoot: {
+        receive: (from, message, atMs) => this.overshoot.sync.receive(from, message, atMs),
+        onOtherMessage: (from, message, atMs) =>
+          this.overshoot.sync.peer(from)?.onOtherMessage(message, atMs),
+        onLinkUp: (peer) => this.overshoot.sync.onLinkChange(peer),
+        onLinkDown: (peer) => this.overshoot.sync.onLinkChange(peer),
+      },
+      refusedKeys: {
+        receive: (keys, atMs) => this.heardRefusals.onGossip(keys, atMs),
+        take: (atMs) => this.heardRefusals.gossip.take(atMs),
+      },
+      onSettings: (atMs) => this.#forgetDecisions(atMs),
       random,
       isCongested: options.isCongested,
     }
@@ -130,6 +145,7 @@ export class Node {
       this.modifiers,
       this.replica.replicaSets,
     )
+    this.leases = new HeldLeases(this.modifiers)
     this.heardRefusals = this.#remoteDecisions.heard
     this.overshoot = new Overshoot(this, gossipIntervalMs)
     this.shutdown = new Shutdown(this.replica, this.overshoot.sync)
@@ -177,8 +193,7 @@ export class Node {
     if ('type' in state) return undefined
     const [key, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
     const isPrepaid =
-      this.#remoteDecisions.hasLease(state, key, nowMs) ||
-      this.admitsAtOnce(state, key, request, nowMs)
+      this.leases.has(state, key, nowMs) || this.admitsAtOnce(state, key, request, nowMs)
     return estimateKey(this.replica, isPrepaid, state, key, percent, nowMs)
   }
 
@@ -276,6 +291,7 @@ export class Node {
     const parts = this.#wayParts
     let way: Way = this.#ownerWay
     if (state.rule.overshoot) way = new OvershootWay(parts, state, way)
+    if (state.allowsLeases) way = new LeaseWay(this.leases, this.#answerBuilder, way)
     if (state.rule.regions) way = new RegionWay(parts, way)
     this.#ways.set(state, way)
     return way
@@ -297,8 +313,7 @@ export class Node {
     this.allotments.flush(nowMs)
     const effects = this.replica.takeEffects(nowMs)
     const { completedChecks } = effects
-    const withRefusals = this.heardRefusals.gossip.addTo(effects.messages, nowMs)
-    const messages = this.overshoot.sync.addMessages(withRefusals, nowMs)
+    const messages = this.overshoot.sync.addMessages(effects.messages, nowMs)
     const answers =
       completedChecks.length === 0 && nowMs < this.#pendingChecks.nextDeadlineMs
         ? NO_NODE_EFFECTS.answers
@@ -324,11 +339,13 @@ export class Node {
   // Besides checks: messages, time and rules.
 
   receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
-    // The peer may have other limits from now on.
-    if (message.type === 'settings') this.#remoteDecisions.clear(nowMs)
-    if (message.type === 'gossip') this.heardRefusals.onGossip(message, nowMs)
     this.replica.receive(from, message, nowMs)
-    this.overshoot.sync.receive(from, message, nowMs)
+  }
+
+  /** Call it when this node or a peer may have other limits from now on. */
+  #forgetDecisions(nowMs: number): void {
+    this.#remoteDecisions.clear(nowMs)
+    this.leases.clear(nowMs)
   }
 
   /** See `ClusterTime.follow`. */
@@ -341,16 +358,19 @@ export class Node {
     return this.#clusterTime.isUrgent
   }
 
-  /** Call it at `replica.nextTickMs()`, or earlier. */
-  tick(nowMs: number): void {
+  /** Call it at `replica.nextTickMs()`, or earlier. Returns whether it has done the upkeep: see `TickSchedule`. */
+  tick(nowMs: number): boolean {
+    this.overshoot.sync.bookReports(nowMs)
     this.shutdown.advance(nowMs)
-    this.replica.tick(nowMs)
-    this.overshoot.sync.tick(nowMs)
-    this.#compactor.tick(nowMs)
+    const isUpkeep = this.replica.tick(nowMs)
+    this.overshoot.sync.tick(nowMs, isUpkeep)
+    if (isUpkeep) this.#compactor.tick(nowMs)
+    return isUpkeep
   }
 
   /** Transfers all keys to other nodes. From now on this node only forwards checks, until its `shutdown`. */
   leave(nowMs: number): void {
+    this.overshoot.sync.bookReports(nowMs)
     this.replica.leave(nowMs)
   }
 
@@ -370,9 +390,11 @@ export class Node {
    * Replaces the rules; see `Limiter.changeRules`. Pending checks are answered by the old rules.
    */
   changeRules(rules: readonly Rule[], nowMs: number): void {
+    this.overshoot.sync.bookReports(nowMs)
     this.limiter.changeRules(rules, nowMs)
+    this.replica.tickSchedule.onChange(nowMs)
     this.#ways = new WeakMap()
-    this.#remoteDecisions.clear(nowMs)
+    this.#forgetDecisions(nowMs)
     this.allotments.onRulesChanged()
     this.overshoot.onRulesChanged()
   }

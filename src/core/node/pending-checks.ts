@@ -50,11 +50,10 @@ export class PendingChecks {
     triedNodes: readonly NodeId[],
     inRegion?: InFlightCheck['inRegion'],
   ): PendingAnswer {
-    const { replica, overshoot } = this.#node
+    const { replica, overshoot, leases } = this.#node
     const id = ++this.#lastId
-    const leaseTokens = asksForUsage(check)
-      ? undefined
-      : this.#remoteDecisions.leaseTokensToRequest(check, check.askedMs)
+    const wantsLease = check.state.allowsLeases && !asksForUsage(check)
+    const leaseTokens = wantsLease ? leases.tokensToRequest(check, check.askedMs) : undefined
     const inFlight = toInFlightCheck(id, check, leaseTokens, triedNodes, inRegion)
     const peer = route === 'wait' ? check.owner : route
     if (check.hasOwnLimits || replica.peerMetadata.lacksCounter(peer, inFlight.rule))
@@ -63,7 +62,7 @@ export class PendingChecks {
     this.#checks.add(id, check)
     if (check.deadline !== undefined && check.deadline.atMs < this.nextDeadlineMs)
       this.nextDeadlineMs = check.deadline.atMs
-    overshoot.onForward(check)
+    if (check.action !== 'check') overshoot.onAdjustment(check)
     return { type: 'pending', id }
   }
 
@@ -75,11 +74,12 @@ export class PendingChecks {
       const pending = this.#checks.take(id)
       if (this.#checks.size === 0) this.nextDeadlineMs = Number.POSITIVE_INFINITY
       if (pending === undefined) continue
-      this.#node.overshoot.onAnswer(pending, outcome.decidedByNode, nowMs)
+      if (pending.state.hasOvershoot)
+        this.#node.overshoot.onAnswer(pending, outcome.decidedByNode, nowMs)
       const answer = this.#completeCheck(pending, outcome, nowMs)
       const usage =
         pending.account && usageInReply(this.#node.replica, pending, outcome.decision.usage, nowMs)
-      answers.push({ id, answer: withUsage(answer, pending.state, usage) })
+      answers.push({ id, answer: usage ? withUsage(answer, pending.state, usage) : answer })
     }
     return answers
   }
@@ -108,7 +108,7 @@ export class PendingChecks {
     )
     this.#learnFromDecision(check, decision, answer, nowMs)
     if (forwarded.lease !== undefined && decidedByNode === check.owner)
-      this.#remoteDecisions.addLease(check, forwarded.lease, decision, check.askedMs, nowMs)
+      this.#node.leases.add(check, forwarded.lease, decision, check.askedMs, nowMs)
     return answer
   }
 
@@ -127,11 +127,12 @@ export class PendingChecks {
   #learnFromDecision(check: CountedCheck, decision: Decision, answer: Answer, nowMs: number): void {
     const { action, state, key, modifiers, askedMs } = check
     if (action !== 'check') {
-      this.#remoteDecisions.onAdjusted(check, decision, nowMs)
+      this.#remoteDecisions.onAdjustment(check, nowMs)
+      this.#node.leases.onAdjusted(check, decision)
     } else if (modifiers !== undefined) {
       // A refusal is not cached: a check with another priority or waiting time may be allowed.
       this.#node.modifiers.repeatLastSlot(key, nowMs)
-    } else if (!this.#node.allotments.isForRegion(state, check)) {
+    } else if (!state.hasAllotments || !this.#node.allotments.isForRegion(state, check)) {
       this.#remoteDecisions.onReply(check, decision, askedMs, nowMs, answer)
     }
   }

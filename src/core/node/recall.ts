@@ -7,7 +7,7 @@ import type { RemoteDecisionCache } from './remote-decision-cache.ts'
 
 /** What this node knows about a check without asking another node. Takes no tokens. */
 export function recall(
-  { replica, modifiers }: DecidingNode,
+  { replica, modifiers, leases }: DecidingNode,
   remoteDecisions: RemoteDecisionCache,
   answerBuilder: AnswerBuilder,
   state: RuleState,
@@ -23,6 +23,7 @@ export function recall(
     return cost > 0 && (remaining ?? cost) < cost ? 'lacks_room' : undefined
   }
   const check = { action: 'check', state, key, cost, owner } as const
+  if (cost > 0 && leases.has(state, key, nowMs)) return undefined
   const cached = remoteDecisions.recall(check, nowMs)
   if (typeof cached !== 'object') return cached
   return answerBuilder.build(check, cached.decision, 'cache', nowMs, undefined, cached.isInexact)

@@ -128,7 +128,9 @@ export class Checks {
 
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const startMs = performance.now()
-    const result = this.#shedOrDecide(input)
+    const isUsual =
+      this.#tracing === undefined && !this.#shedding?.active && 'rule' in input && !input.wait
+    const result = isUsual ? this.#evaluator.check(input) : this.#shedOrDecide(input)
     if (!(result instanceof Promise)) return this.#recorder.finish('local', startMs, input, result)
     return result.then((answer) => {
       if (!isHeld(input)) return this.#recorder.finish('forwarded', startMs, input, answer)

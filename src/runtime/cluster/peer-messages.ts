@@ -35,14 +35,17 @@ export class PeerMessages {
     this.#dependencies = dependencies
   }
 
-  send(outbound: OutboundMessage): void {
+  /** `isOnly`: no other message is sent together with this one. */
+  send(outbound: OutboundMessage, isOnly = false): void {
     const { transport, peerMetadata, metrics } = this.#dependencies
     const isDirect = outbound.type === 'send'
     const version = isDirect ? peerMetadata.protocolVersion(outbound.to) : OLDEST_PROTOCOL_VERSION
     const frame = this.#encoder.encode(outbound.message, version)
-    if (isDirect) transport.send(outbound.to, frame)
+    const { type } = outbound.message
+    if (isDirect)
+      transport.send(outbound.to, frame, isOnly && (type === 'forward' || type === 'reply'))
     else transport.broadcast(frame)
-    if (outbound.message.type === 'gossip') metrics.countGossip('sent', frame.length)
+    if (type === 'gossip') metrics.countGossip('sent', frame.length)
   }
 
   /** Returns undefined if the frame contains no message for the core. */

@@ -11,7 +11,7 @@ import { WeirRequestError } from './request-error.ts'
 export type Sha256 = (text: string) => string
 
 /** A character has up to 3 bytes, so shorter keys need not be measured. */
-const SHORT_LENGTH_MAX = Math.floor(KEY_BYTES_MAX / 3)
+export const SHORT_LENGTH_MAX = Math.floor(KEY_BYTES_MAX / 3)
 const encoder = new TextEncoder()
 const room = new Uint8Array(KEY_BYTES_MAX)
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { LEASE_MS } from '../../../cluster/wire/resource-limits.ts'
-import { LEASE_REQUEST_INTERVAL_MS, LeaseCache } from '../../../src/core/node/lease-cache.ts'
+import { LEASE_REQUEST_INTERVAL_MS, LeaseCache } from '../../../src/core/node/leases/lease-cache.ts'
 
 const OWNER = 'n1'
 const KEY = ['rule', 1, 2] as const

@@ -26,7 +26,7 @@ export function planPause({ driver }: ClusterNode, { forMs, atForward, isExecute
     else running.receive.apply(core, received)
     if (!begins) return
     core.receive = (...later) => void unread.push(later)
-    core.tick = () => undefined
+    core.tick = () => false
     core.drain = () => ({ ...NO_EFFECTS, answers: [] })
     setTimeout(resume, forMs)
   }

@@ -25,12 +25,14 @@ export function usedUpOf(
   const row = store.table.find(hi, lo)
   // Under a share, the levels contain extra charges.
   if (store.table.hasFlag(row, PARTITION_MULTIPLIED)) return undefined
-  const waitsMs = rule.limits.map((_, index) => {
+  let limit = 0
+  let waitMs = 0
+  for (let index = 0; index < rule.limits.length; index++) {
     const { tokenUnits, capacityUnits } = store.limits[index] as Limit
     const excess = store.level(row, index, nowMs) + tokenUnits - capacityUnits
-    return excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
-  })
-  const waitMs = Math.max(...waitsMs)
-  if (waitMs < USED_UP_MS_MIN) return undefined
-  return { limitsId, limit: waitsMs.indexOf(waitMs), untilMs: nowMs + waitMs }
+    const ms = excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
+    if (ms > waitMs) limit = index
+    waitMs = Math.max(waitMs, ms)
+  }
+  return waitMs < USED_UP_MS_MIN ? undefined : { limitsId, limit, untilMs: nowMs + waitMs }
 }

@@ -159,7 +159,7 @@ export function levelAfter(
   billingDay: number | undefined,
   atMs: number,
 ): KeyLevel {
-  const before = usedAt(limit, level, atMs)
+  const before = level === UNUSED ? 0 : usedAt(limit, level, atMs)
   const used = before + tokens
   if (limit.drainPerMs > 0)
     return { used, freeAtMs: atMs + (used * limit.tokenUnits) / limit.drainPerMs }

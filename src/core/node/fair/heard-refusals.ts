@@ -1,4 +1,4 @@
-import type { GossipMessage } from '../../../../cluster/message.ts'
+import type { RefusedKey } from '../../../../cluster/message.ts'
 import type { OvershootSyncMessage } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { Decision, Refused } from '../../limiter/decision.ts'
 import { recoveryMsOf, UNNOTICED_MS } from '../../limiter/fair/refused-keys.ts'
@@ -32,8 +32,7 @@ export class HeardRefusals {
   #recent = new Map<number, KeyAtLimit>()
   #older = new Map<number, KeyAtLimit>()
 
-  onGossip({ refusedKeys }: GossipMessage, nowMs: number): void {
-    if (refusedKeys === undefined) return
+  onGossip(refusedKeys: readonly RefusedKey[], nowMs: number): void {
     for (const { id, limitsId, forMs } of refusedKeys) {
       const known = this.#get(id)
       const isCurrent =

@@ -1,5 +1,4 @@
-import type { Message } from '../../../../cluster/message.ts'
-import type { OutboundMessage } from '../../../../cluster/outbox.ts'
+import type { RefusedKey } from '../../../../cluster/message.ts'
 import { FRAME_REFUSED_KEYS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 
 /** Gossip does not report a reset of the key. A flood is refused again, which renews the report. */
@@ -21,23 +20,15 @@ export class RefusalGossip {
     this.#keys.delete(id)
   }
 
-  /** Adds the keys to the gossip among these messages. */
-  addTo(messages: readonly OutboundMessage[], nowMs: number): readonly OutboundMessage[] {
-    if (this.#keys.size === 0 || !messages.some(({ message }) => message.type === 'gossip'))
-      return messages
-    const refusedKeys = [...this.#keys].flatMap(([id, { limitsId, recoveryMs }]) =>
-      recoveryMs > nowMs
-        ? { id, limitsId, forMs: Math.min(VALID_MS_MAX, Math.ceil(recoveryMs - nowMs)) }
-        : [],
-    )
-    this.#keys.clear()
-    // A message to several peers stays one object, so that it is encoded once.
-    const extended = new Map<Message, Message>()
-    return messages.map((outbound) => {
-      if (outbound.message.type !== 'gossip') return outbound
-      const message = extended.get(outbound.message) ?? { ...outbound.message, refusedKeys }
-      extended.set(outbound.message, message)
-      return { ...outbound, message }
+  /** For the gossip of one tick. Undefined if there are none. */
+  take(nowMs: number): readonly RefusedKey[] | undefined {
+    if (this.#keys.size === 0) return undefined
+    const keys: RefusedKey[] = []
+    this.#keys.forEach(({ limitsId, recoveryMs }, id) => {
+      const forMs = Math.min(VALID_MS_MAX, Math.ceil(recoveryMs - nowMs))
+      if (forMs > 0) keys.push({ id, limitsId, forMs })
     })
+    this.#keys.clear()
+    return keys
   }
 }

@@ -5,10 +5,9 @@ import type {
   OvershootSyncMessage,
 } from '../../../../cluster/overshoot/overshoot-message.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
-import type { LinkChange } from '../../../../cluster/transport.ts'
 import type { KeyRef } from '../../../../crdt/counts.ts'
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { keyId } from '../../limiter/key-hash.ts'
+import { type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import type { HeardRefusals } from '../fair/heard-refusals.ts'
 import { startedBefore } from './caps.ts'
 import { Epochs } from './epochs.ts'
@@ -26,6 +25,8 @@ import { Seat } from './seat.ts'
 
 /** Enough for all reports to a peer. A longer list of near keys continues with the next carrier. */
 const MESSAGES_PER_CARRIER_MAX = 32
+/** So many reports wait for a round at most. More gain nothing, and each decision reads them. */
+const UNBOOKED_REPORTS_MAX = 64
 
 /**
  * How far the present epoch has come, in this order.
@@ -60,6 +61,8 @@ export class OvershootSync implements OvershootPeers {
   readonly #histories: HistoryRouter
   readonly #peers = new Map<NodeId, OvershootPeer>()
   readonly #hurriedPeers = new Set<NodeId>()
+  readonly #unbooked: { peer: OvershootPeer; message: OvershootSyncMessage; sentMs: number }[] = []
+  #unbookedReports = 0
   #own: OwnState
   #progress: Progress = 'reporting'
   /** Room that a member has made counts for a seat from this epoch on. */
@@ -161,9 +164,15 @@ export class OvershootSync implements OvershootPeers {
     peer?.onLeftRing(this.epochs.present)
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, isUpkeep: boolean): void {
     if (this.#isUnused) return
     this.#reports.isRoutingDue = true
+    if (isUpkeep || this.#progress !== 'agreed') this.#advance(nowMs)
+    if (this.#lister.isScanDue && this.#knowsOwnKeys(nowMs)) this.#lister.scan()
+    this.#lister.tick(nowMs)
+  }
+
+  #advance(nowMs: number): void {
     this.followChanges(nowMs)
     this.#advanceSeat(nowMs)
     for (const [id, peer] of this.#peers) {
@@ -173,8 +182,6 @@ export class OvershootSync implements OvershootPeers {
     this.epochs.tick(nowMs)
     this.formerLists.tick(nowMs)
     this.#advanceProgress(nowMs)
-    if (this.#lister.isScanDue && this.#knowsOwnKeys(nowMs)) this.#lister.scan()
-    this.#lister.tick(nowMs)
   }
 
   #advanceSeat(nowMs: number): void {
@@ -243,17 +250,14 @@ export class OvershootSync implements OvershootPeers {
 
   // Receiving.
 
-  receive(from: NodeId, message: Message | LinkChange, nowMs: number): void {
-    const peer = this.#peers.get(from)
-    if (message.type === 'overshoot-sync') this.#onMessage(from, message, nowMs)
-    else if (peer === undefined || message.type === 'connection-refused') return
-    else if (message.type === 'link-down' || message.type === 'link-up') {
-      peer.onLinkDown()
-      this.#reports.takeBackUnsent(peer)
-    } else peer.onOtherMessage(message, nowMs)
+  onLinkChange(id: NodeId): void {
+    const peer = this.#peers.get(id)
+    if (peer === undefined) return
+    peer.onLinkDown()
+    this.#reports.takeBackUnsent(peer)
   }
 
-  #onMessage(from: NodeId, message: OvershootSyncMessage, nowMs: number): void {
+  receive(from: NodeId, message: OvershootSyncMessage, nowMs: number): void {
     if (message.receiverIncarnation !== this.#own.incarnation) return
     const peer = this.linkedPeer(from, message.incarnation)
     if (peer?.incarnation !== message.incarnation) return
@@ -269,12 +273,39 @@ export class OvershootSync implements OvershootPeers {
     for (const { id, ageMs } of message.rumours ?? NO_RUMOURS)
       if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reports.reportSoon(id)
     this.#histories.receive(from, message, sentMs, nowMs)
-    peer.incoming.receive(message, ({ rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay }) => {
-      if (!this.#owner.decides(hi, nowMs) || !this.#owner.knowsLimits(rule)) return false
-      const admittedMs = Math.max(0, sentMs - ageMs)
-      this.#owner.book({ rule, key: { hi, lo }, cost, admittedMs, billingDay }, nowMs)
-      return true
-    })
+    this.#unbooked.push({ peer, message, sentMs })
+    this.#unbookedReports += message.reports.length
+    const { membership, tickSchedule } = this.#replica
+    const mayWait =
+      this.#unbookedReports <= UNBOOKED_REPORTS_MAX &&
+      this.#unbooked.length <= UNBOOKED_REPORTS_MAX &&
+      message.stage === 'permitting' &&
+      membership.mode.isLarge &&
+      tickSchedule.isCalm(nowMs)
+    if (!mayWait) this.bookReports(nowMs)
+  }
+
+  /**
+   * A calm node of a large cluster books the reports of several peers together, in its own round. The reports of a
+   * key cannot wait when the key is decided, nor those of a peer when it gets a message.
+   */
+  bookReports(nowMs: number): void {
+    if (this.#unbooked.length === 0) return
+    this.#unbookedReports = 0
+    for (const { peer, message, sentMs } of this.#unbooked.splice(0)) {
+      peer.incoming.receive(message, (report) => {
+        const { rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay } = report
+        if (!this.#owner.decides(hi, nowMs) || !this.#owner.knowsLimits(rule)) return false
+        const admittedMs = Math.max(0, sentMs - ageMs)
+        this.#owner.book({ rule, key: { hi, lo }, cost, admittedMs, billingDay }, nowMs)
+        return true
+      })
+    }
+  }
+
+  bookReportsOf({ lo }: KeyHash, nowMs: number): void {
+    for (const { message } of this.#unbooked)
+      for (const { hashLo } of message.reports) if (hashLo === lo) this.bookReports(nowMs)
   }
 
   // Sending. A message usually waits for a carrier: another message to its peer, with which it shares a write.
@@ -344,6 +375,7 @@ export class OvershootSync implements OvershootPeers {
 
   #write(to: NodeId, messages: OutboundMessage[], nowMs: number, rumours = NO_RUMOURS): void {
     const peer = this.rules !== undefined || this.#peers.has(to) ? this.linkedPeer(to) : undefined
+    if (this.#unbooked.some((one) => one.peer === peer)) this.bookReports(nowMs)
     const own = this.#own
     const list = own.extent === 'overflow' ? undefined : this.#lister.nearKeys
     for (let count = 0; count < MESSAGES_PER_CARRIER_MAX; count++) {

@@ -111,19 +111,23 @@ export class Overshoot {
     if (this.#commonLimits.has(rule)) this.lister.reviewSoon({ key: { hi, lo }, rule })
   }
 
-  onForward(check: CountedCheck): void {
-    const { action, state, key } = check
-    if (state.hasOvershoot && action !== 'check') this.adjustments.set(keyId(key), check)
+  /** An adjustment is forwarded. */
+  onAdjustment(check: CountedCheck): void {
+    if (check.state.hasOvershoot) this.adjustments.set(keyId(check.key), check)
   }
 
   /** A forward has its answer. The near keys of the decider have arrived before it. */
   onAnswer(check: CountedCheck, decider: NodeId, nowMs: number): void {
     const { action, state, key, account } = check
-    if (!state.hasOvershoot) return
-    if (this.adjustments.get(keyId(key)) === check) this.adjustments.delete(keyId(key))
+    if (action !== 'check') {
+      if (this.adjustments.get(keyId(key)) === check) this.adjustments.delete(keyId(key))
+      return
+    }
+    const isCommon = this.#hasCommonLimits(check)
+    if (isCommon && this.decidedLimits.size === 0) return
     const owner = this.#dependencies.replica.membership.placement.owner(key.hi)
-    if (action !== 'check' || decider !== owner || account?.usage === 'only') return
-    if (this.#hasCommonLimits(check)) {
+    if (decider !== owner || account?.usage === 'only') return
+    if (isCommon) {
       this.decidedLimits.delete(keyId(key))
       return
     }

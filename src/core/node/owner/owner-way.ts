@@ -38,7 +38,7 @@ export class OwnerWay implements Way {
     const isOwner = check.owner === self.id && placement.members.length > 0
     if (isOwner && replica.canDecide(check.askedMs, check.key.hi))
       return this.decideHere(check, 'owner')
-    return this.#repeatDecision(check) ?? this.#forwardOrFallBack(check)
+    return this.#repeatRefusal(check) ?? this.#forwardOrFallBack(check)
   }
 
   /** An undo follows its check to a fallback. Undefined for all other adjustments. */
@@ -68,13 +68,14 @@ export class OwnerWay implements Way {
   }
 
   /** A check that may wait ignores cached refusals, because the owner may still give it a slot. */
-  #repeatDecision(check: CountedCheck): Answer | undefined {
-    if (check.action !== 'check' || asksForUsage(check)) return undefined
-    const { askedMs: nowMs, needsOwner, modifiers } = check
-    const cached = this.#remoteDecisions.get(check, nowMs, needsOwner || !!modifiers?.maxWaitMs)
+  #repeatRefusal(check: CountedCheck): Answer | undefined {
+    const { action, askedMs: nowMs, needsOwner, modifiers, account } = check
+    if (action !== 'check' || needsOwner || modifiers?.maxWaitMs) return undefined
+    const cached =
+      account && asksForUsage(check) ? undefined : this.#remoteDecisions.get(check, nowMs)
     if (cached === undefined) return undefined
-    const { decision, decidedBy, isInexact } = cached
-    return this.#answerBuilder.build(check, decision, decidedBy, nowMs, undefined, isInexact)
+    const { decision, isInexact } = cached
+    return this.#answerBuilder.build(check, decision, 'cache', nowMs, undefined, isInexact)
   }
 
   /** Forwards to the owner or the next available node. If there is none, this node decides. */

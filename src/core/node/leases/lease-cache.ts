@@ -1,5 +1,5 @@
-import type { Lease } from '../../../cluster/message.ts'
-import { LEASE_MS, LEASE_TOKENS_MAX } from '../../../cluster/wire/resource-limits.ts'
+import type { Lease } from '../../../../cluster/message.ts'
+import { LEASE_MS, LEASE_TOKENS_MAX } from '../../../../cluster/wire/resource-limits.ts'
 
 /** A node requests a lease of a key that has this many checks within `LEASE_MS`. */
 const LEASE_CHECKS_MIN = 5
