@@ -94,7 +94,8 @@ export function lowestFold(
   const current = sliceAt(slicing, nowMs)
   const newest = newestSlice(counters, rings, current)
   const debtSinceMs = meter.sinceMs ?? Number.NEGATIVE_INFINITY
-  let [level, cursorMs] = [0, 0]
+  let level = 0
+  let cursorMs = 0
   for (let slice = oldestLive(slicing, current); slice <= newest; slice++) {
     // A ring may be far ahead of the others.
     if (slice > current) slice = Math.max(slice, oldestLive(slicing, newest))

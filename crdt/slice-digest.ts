@@ -36,8 +36,11 @@ export class SliceDigest {
 
   /** The count of (key hash, actor, slice) has changed by `change`. */
   add(hashHi: number, hashLo: number, actorTag: number, slice: number, change: number): void {
-    const at = this.#claimPosition(slice)
-    if (at < 0) return
+    const at = positionOf(this.#slicing, slice)
+    const present = this.#slices[at] as number
+    const hasExpired = present > slice
+    if (hasExpired) return
+    if (present < slice) this.#reset(at, slice)
     const bucket = at * DIGEST_BUCKETS + digestBucketOf(hashHi)
     const difference = Math.imul(mix(hashHi, hashLo, actorTag, slice), change)
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + difference
@@ -58,19 +61,7 @@ export class SliceDigest {
     return digest
   }
 
-  /**
-   * The position of `slice`. Replaces an older slice at this position. Returns -1 if `slice` has
-   * expired.
-   */
-  #claimPosition(slice: number): number {
-    const at = positionOf(this.#slicing, slice)
-    const current = this.#slices[at] as number
-    if (current === slice) return at
-    if (current > slice) return -1
-    this.#reset(at, slice)
-    return at
-  }
-
+  /** Replaces the older slice at this position. */
   #reset(at: number, slice: number): void {
     this.#slices[at] = slice
     this.#buckets.fill(0, at * DIGEST_BUCKETS, (at + 1) * DIGEST_BUCKETS)

@@ -140,8 +140,8 @@ export class SlicedCounters {
     const { slices } = this.slicing
     const position = 1 + positionOf(this.slicing, slice)
     let sum = 0
-    for (const ring of rings) {
-      const base = this.#base(ring)
+    for (let at = 0; at < rings.length; at++) {
+      const base = this.#base(rings[at] as number)
       const age = ((this.#words[base] as number) - slice) | 0
       if (age >= 0 && age < slices) sum += this.#words[base + position] as number
     }
@@ -172,7 +172,8 @@ export class SlicedCounters {
   /** Whether any slice from `oldest` on has a count. */
   isLive(ring: number, oldest: number): boolean {
     const newest = this.newest(ring, oldest + this.slicing.slices - 1)
-    return newest >= oldest && this.count(ring, newest) > 0
+    // The entry at the head is never 0, so only a ring that may be empty needs a look at it.
+    return newest >= oldest && ((newest | 0) !== 0 || this.count(ring, newest) > 0)
   }
 
   /**
@@ -196,15 +197,10 @@ export class SlicedCounters {
   #claimWord(ring: number, slice: number): number {
     const base = this.#base(ring)
     const ahead = (slice - (this.#words[base] as number)) | 0
-    const isKept = ahead === 0 || this.#makeRoom(base, slice, ahead)
-    return isKept ? base + 1 + positionOf(this.slicing, slice) : EXPIRED
-  }
-
-  #makeRoom(base: number, slice: number, ahead: number): boolean {
     if (ahead > 0) this.#advance(base, slice, ahead)
-    else if (this.#isEmpty(base)) this.#words[base] = slice
-    else if (ahead <= -this.slicing.slices) return false
-    return true
+    else if (ahead < 0 && this.#isEmpty(base)) this.#words[base] = slice
+    else if (ahead <= -this.slicing.slices) return EXPIRED
+    return base + 1 + positionOf(this.slicing, slice)
   }
 
   #raiseTo(at: number, count: number): number {

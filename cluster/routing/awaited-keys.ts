@@ -30,18 +30,20 @@ export class AwaitedKeys {
 
   /** Whether this node owns the key, and has to fetch it first. */
   lacksOwn(hashHi: number): boolean {
+    if (!this.mayLackKeys()) return false
     const { placement, self } = this.#dependencies.membership
     return this.#sourcesOf(hashHi) !== undefined && placement.owner(hashHi) === self.id
   }
 
   /** Whether counts of the key may still be only at nodes that leave. */
   lacks(hashHi: number): boolean {
+    if (!this.mayLackKeys()) return false
     return this.#sourcesOf(hashHi) !== undefined || this.#unanswered.has(hashHi)
   }
 
   /** Returns false if the key needs no fetch. All former replicas are asked, in case the owner is late. */
   fetch({ rule, hashHi, hashLo }: KeyRef): boolean {
-    const sources = this.#sourcesOf(hashHi)
+    const sources = this.mayLackKeys() ? this.#sourcesOf(hashHi) : undefined
     if (sources === undefined) return false
     this.#fetching.set(hashHi, sources[0])
     this.#unanswered.set(hashHi, sources[0])
@@ -80,7 +82,7 @@ export class AwaitedKeys {
 
   /** The former replicas of a key, if all of them are leaving and it is not fetched yet. */
   #sourcesOf(hashHi: number): readonly NodeId[] | undefined {
-    if (!this.mayLackKeys() || this.#fetched.has(hashHi)) return undefined
+    if (this.#fetched.has(hashHi)) return undefined
     const { membership, replicaSets } = this.#dependencies
     const former = membership.ring.including('leaving', membership.leavingPeers())
     const replicas = former.preferenceList(hashHi, replicaSets.replicationFactor)

@@ -63,7 +63,7 @@ export class KeyQueues {
   }
 
   has(key: QueueKey): boolean {
-    return this.size > 0 && this.#lastByKey.has(key)
+    return this.#lastByKey.size > 0 && this.#lastByKey.has(key)
   }
 
   /** Adds the place at the end of its queue. Returns false if there is no room. */

@@ -144,7 +144,7 @@ export const COUNTING: readonly Defect[] = [
       },
       {
         file: 'crdt/sliced-counter.ts',
-        find: 'else if (ahead <= -this.slicing.slices) return false',
+        find: 'else if (ahead <= -this.slicing.slices) return EXPIRED',
         replace: '',
       },
     ],

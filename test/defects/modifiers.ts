@@ -134,8 +134,8 @@ export const MODIFIERS: readonly Defect[] = [
     edits: [
       {
         file: 'src/core/limiter/store/actor-rows.ts',
-        find: 'countsDebts(actor)) table.setFlag(row, DEBT)',
-        replace: 'countsDebts(actor)) void DEBT',
+        find: 'table.setFlag(row, actors.rowFlags(actor))',
+        replace: 'table.setFlag(row, actors.rowFlags(actor) & ~DEBT)',
       },
     ],
     scenarios: ['debt-other-limits', 'debt-restarts'],

@@ -3,9 +3,8 @@ import type { Decision } from './decision.ts'
 import type { KeyHash } from './key-hash.ts'
 import { charge, type Levels } from './level/own-use.ts'
 import { endShare, liftShare } from './level/share.ts'
-import { decideFromNowOn } from './level/take-over.ts'
+import { decideFromNowOn, ensureKeyToDecide } from './level/take-over.ts'
 import type { Limit } from './limit.ts'
-import { SELF } from './store/actor-table.ts'
 import type { KeyStore } from './store/key-store.ts'
 import { NO_ROW, PARTITION_MULTIPLIED } from './store/key-table.ts'
 
@@ -46,23 +45,12 @@ export function decide(
   cost: number,
   partitionLimit: PartitionLimit,
   nowMs: number,
-  row = store.table.find(key.hi, key.lo),
 ): Decision {
-  if (row !== NO_ROW) return decideRow(store, row, cost, partitionLimit, nowMs)
-  if (cost === 0) return unusedKeyDecision(store.limits, partitionLimit)
-  const newRow = store.ensureKey(key.hi, key.lo, SELF, nowMs)
-  return newRow === NO_ROW
-    ? overloadedDecision(store, nowMs)
-    : decideRow(store, newRow, cost, partitionLimit, nowMs)
-}
-
-function decideRow(
-  store: KeyStore,
-  row: number,
-  cost: number,
-  partitionLimit: PartitionLimit,
-  nowMs: number,
-): Decision {
+  const row = cost > 0 ? ensureKeyToDecide(store, key, nowMs) : store.table.find(key.hi, key.lo)
+  if (row === NO_ROW)
+    return cost > 0
+      ? overloadedDecision(store, nowMs)
+      : unusedKeyDecision(store.limits, partitionLimit)
   return decideByLevels(store, row, cost, prepareKey(store, row, partitionLimit, nowMs), nowMs)
 }
 
@@ -120,9 +108,18 @@ function chargedUnits(limit: Limit, cost: number, partitionLimit: PartitionLimit
   return Math.ceil(((before + units) * members) / reached) - Math.ceil((before * members) / reached)
 }
 
-/** The room that a check needs: its charge, but never more than the capacity of an empty bucket. */
-function requiredUnits(limit: Limit, cost: number, partitionLimit: PartitionLimit): number {
-  return Math.min(limit.capacityUnits, chargedUnits(limit, cost, partitionLimit))
+/**
+ * The room that a check lacks; at most 0 if it fits. It needs its charge, but never more than the capacity of an
+ * empty bucket.
+ */
+export function excessUnits(
+  limit: Limit,
+  level: number,
+  cost: number,
+  partitionLimit: PartitionLimit,
+): number {
+  const { capacityUnits } = limit
+  return level + Math.min(capacityUnits, chargedUnits(limit, cost, partitionLimit)) - capacityUnits
 }
 
 /** Whether each limit has room for a check. */
@@ -133,18 +130,10 @@ export function hasRoom(
   partitionLimit: PartitionLimit,
 ): boolean {
   for (let index = 0; index < limits.length; index++) {
-    if (!fits(limits[index] as Limit, levels[index] as number, cost, partitionLimit)) return false
+    if (excessUnits(limits[index] as Limit, levels[index] as number, cost, partitionLimit) > 0)
+      return false
   }
   return true
-}
-
-export function fits(
-  limit: Limit,
-  level: number,
-  cost: number,
-  partitionLimit: PartitionLimit,
-): boolean {
-  return level + requiredUnits(limit, cost, partitionLimit) <= limit.capacityUnits
 }
 
 /**
@@ -167,7 +156,7 @@ function refuse(
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
     const level = levels[index] as number
-    const excess = level + requiredUnits(limit, cost, partitionLimit) - limit.capacityUnits
+    const excess = excessUnits(limit, level, cost, partitionLimit)
     let waitMs = excess > 0 ? store.timeToFreeMs(row, index, excess, nowMs) : 0
     if (excess > 0 && cost > 0 && countsPermits(limit))
       store.permitRefusals.set(row, nowMs, limit.policy.rate.periodMs)

@@ -56,14 +56,15 @@ function prepare(
   const { action, cost, account } = check
   if (state.hasOvershoot) {
     overshoot.sync.bookReportsOf(key, nowMs)
-    if (state.tables !== undefined) overshoot.lister.formerLimits.record(state, key)
+    overshoot.lister.formerLimits.record(state, key)
   }
   const unchanged = account && openAccount(state, key, check, account, nowMs)
   if (unchanged !== undefined) return unchanged
   if (state.isFair && action === 'check' && cost > 0) {
-    const refusal = heardRefusals.refusalOf(state, key, nowMs)
+    const heard = heardRefusals.isEmpty ? undefined : heardRefusals
+    const refusal = heard?.refusalOf(state, key, nowMs)
     if (refusal !== undefined && !replica.replicaSets.hasCounts(key.hi, nowMs)) return refusal
-    const forMs = check.atLimitForMs ?? heardRefusals.atLimitForMs(state, key, nowMs)
+    const forMs = check.atLimitForMs ?? heard?.atLimitForMs(state, key, nowMs)
     if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, share.limit, nowMs)
   } else if (action === 'reset' || action === 'refund') heardRefusals.remove(keyId(key))
   if (state.hasOvershoot) overshoot.owner.beforeDecision(state, key, action, cost, nowMs)

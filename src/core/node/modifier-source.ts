@@ -61,7 +61,7 @@ export class ModifierSource {
     share: LimitShare,
   ): Modifiers | undefined {
     const { slots } = this.#limiter
-    const percent = this.percentOf(state)
+    const percent = this.#adaptations.size === 0 ? 100 : this.percentOf(state)
     const hasSlots =
       slots !== undefined && slots.table.keyCount > 0 && slots.table.find(hi, lo) !== NO_ROW
     if (asked === undefined && percent === 100 && !hasSlots) return undefined

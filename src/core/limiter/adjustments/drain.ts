@@ -1,5 +1,5 @@
 import type { SlicedCounters } from '../../../../crdt/sliced-counter.ts'
-import { fits, hasRoom } from '../admission.ts'
+import { excessUnits, hasRoom } from '../admission.ts'
 import { sliceToCount } from '../algorithms/billing-window.ts'
 import { isHistory } from '../algorithms/history.ts'
 import { neededMs } from '../changes/source-limit.ts'
@@ -25,7 +25,7 @@ export function drain(store: KeyStore, key: number, refusedCost: number, nowMs: 
     const unitsPerToken = Math.floor(limit.tokenUnits * weight)
     // A history has no capacity of its own. It is listed after the other limits, and records what
     // the longest one has taken: a short limit may lack use that the long ones have counted.
-    const left = fits(limit, level, refusedCost, share) ? 0 : limit.capacityUnits - level
+    const left = excessUnits(limit, level, refusedCost, share) > 0 ? limit.capacityUnits - level : 0
     const tokens = isHistory(limit) ? longest.tokens : Math.floor(left / unitsPerToken)
     const forMs = isHistory(limit) ? 0 : neededMs(limit)
     if (forMs > longest.forMs) longest = { forMs, tokens }

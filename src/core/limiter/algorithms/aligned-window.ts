@@ -13,6 +13,7 @@ import type { Limit, LimitAlgorithm } from './limit-algorithm.ts'
 export const alignedWindow: LimitAlgorithm = {
   derivesLevelFromCounts: false,
   opensOnFirstHit: false,
+  hasBucketTime: true,
   fold(limit, counters, { debits, credits }, nowMs, elsewhere) {
     const current = sliceAt(limit, nowMs)
     const admitted = admittedSince(counters, debits, credits, current, current)

@@ -22,6 +22,7 @@ import type { Buckets, KeyRows, Limit, LimitAlgorithm } from './limit-algorithm.
 export const billingWindow: LimitAlgorithm = {
   derivesLevelFromCounts: true,
   opensOnFirstHit: false,
+  hasBucketTime: false,
   fold(limit, counters, rows, nowMs, elsewhere, bucketMs = 0) {
     return findPeriod(limit, counters, rows, billingDayIn(bucketMs), nowMs, elsewhere).tokens
   },

@@ -31,12 +31,32 @@ export function countedTokens(
   const oldest = oldestLive(limit, current)
   const counters = buckets.counters[index] as SlicedCounters
   const { debits } = buckets.rows(key)
-  if (!debits.some((row) => counters.isLive(row, oldest))) return 0
+  if (!isAnyLive(counters, debits, oldest)) return 0
   const until = countedSince(limit, buckets, key, index, oldest)
   const newest = newestSlice(counters, debits, current)
   if (newest === current) return until
   const ahead = Math.max(current + 1, oldestLive(limit, newest))
   return until + countedSince(limit, buckets, key, index, ahead)
+}
+
+/** Whether `countedTokens` is above 0. Only a key with credits needs the sum for that. */
+export function hasCountedTokens(
+  limit: Limit,
+  buckets: Buckets,
+  key: number,
+  index: number,
+  nowMs: number,
+): boolean {
+  const { debits, credits } = buckets.rows(key)
+  if (credits.length > 0) return countedTokens(limit, buckets, key, index, nowMs) > 0
+  const oldest = oldestLive(limit, sliceAt(limit, nowMs))
+  return isAnyLive(buckets.counters[index] as SlicedCounters, debits, oldest)
+}
+
+function isAnyLive(counters: SlicedCounters, rows: readonly number[], oldest: number): boolean {
+  for (let at = 0; at < rows.length; at++)
+    if (counters.isLive(rows[at] as number, oldest)) return true
+  return false
 }
 
 /** Tokens in this slice and later ones, also if a node whose clock is ahead has counted them. */

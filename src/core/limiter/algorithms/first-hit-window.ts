@@ -15,6 +15,7 @@ import { firstSliceInWindow, slidingWindow } from './sliding-window.ts'
 export const firstHitWindow: LimitAlgorithm = {
   derivesLevelFromCounts: false,
   opensOnFirstHit: true,
+  hasBucketTime: true,
   fold: slidingWindow.fold,
   /**
    * Excludes the previous window. Otherwise credits would cancel its admissions instead of current

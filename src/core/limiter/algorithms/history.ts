@@ -11,6 +11,7 @@ import type { Limit, LimitAlgorithm } from './limit-algorithm.ts'
 const history: LimitAlgorithm = {
   derivesLevelFromCounts: false,
   opensOnFirstHit: false,
+  hasBucketTime: false,
   fold: () => 0,
   oldestActiveSlice: (limit, _, _key, _at, nowMs) => oldestLive(limit, sliceAt(limit, nowMs)),
   lastUseMs: () => 0,

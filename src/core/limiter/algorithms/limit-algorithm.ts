@@ -60,6 +60,8 @@ export interface LimitAlgorithm {
    * of the window.
    */
   readonly opensOnFirstHit: boolean
+  /** Whether the second number of the bucket is a time. */
+  readonly hasBucketTime: boolean
   /**
    * Units in use by the replicated counts alone, which a replica must assume. Never less than the
    * true level of these counts. `bucketMs`: the time in the key's bucket.

@@ -17,6 +17,7 @@ import type { Buckets, Limit, LimitAlgorithm } from './limit-algorithm.ts'
 export const slidingWindow: LimitAlgorithm = {
   derivesLevelFromCounts: true,
   opensOnFirstHit: false,
+  hasBucketTime: true,
   fold(limit, counters, { debits, credits }, nowMs, elsewhere) {
     const first = firstSliceInWindow(limit, nowMs)
     const admitted = admittedSince(counters, debits, credits, first, sliceAt(limit, nowMs))

@@ -11,6 +11,7 @@ import type { LimitAlgorithm } from './limit-algorithm.ts'
 export const tokenBucket: LimitAlgorithm = {
   derivesLevelFromCounts: false,
   opensOnFirstHit: false,
+  hasBucketTime: true,
   fold(limit, counters, { debits, credits, debts }, nowMs, elsewhere) {
     return fold(counters, debits, limit, nowMs, credits, elsewhere, debts)
   },

@@ -53,7 +53,7 @@ export function isExact({ table }: KeyStore, row: number): boolean {
 
 /** Whether the buckets count as empty for the time in which another node has decided the key. */
 export function assumesEmptyPast(store: KeyStore, row: number, nowMs: number): boolean {
-  return isWithinLimits(store, row, nowMs) && store.table.hasFlag(row, ESTIMATED)
+  return store.table.hasFlag(row, ESTIMATED) && isWithinLimits(store, row, nowMs)
 }
 
 /** The level that this node assumes if it knows only the counts. */

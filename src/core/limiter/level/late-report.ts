@@ -4,7 +4,7 @@ import { isWithinLimits } from '../fair/refused-keys.ts'
 import type { Limit } from '../limit.ts'
 import { type IdleTime, idleSince, type KeyIdleTimes } from '../overshoot/idle-times.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ESTIMATED } from '../store/key-table.ts'
+import { ESTIMATED, PARTITION_MULTIPLIED } from '../store/key-table.ts'
 import { estimateBucket, type KeyLimit } from './estimate.ts'
 import { countPenalty } from './penalty.ts'
 import { endShare } from './share.ts'
@@ -25,7 +25,8 @@ export function prepareForReports(
   nowMs: number,
 ): void {
   decideFromNowOn(store, row, nowMs)
-  if (isWithinLimits(store, row, nowMs)) endShare(store, row, nowMs)
+  if (store.table.hasFlag(row, PARTITION_MULTIPLIED) && isWithinLimits(store, row, nowMs))
+    endShare(store, row, nowMs)
   for (let index = 0; index < idleTimes.length; index++) {
     idleTimes[index]?.record(store, row, index, nowMs)
     // Twice as many, because the cluster may just have shrunk.
@@ -46,23 +47,24 @@ export function bookLateAdmission(
   nowMs: number,
 ): void {
   const weight = store.partitionMultiplier(row)
+  let costMax = 0
   for (let index = 0; index < store.limits.length; index++) {
     const limit = store.limits[index] as Limit
     const idleTime = idleTimes[index]
     const slice = sliceOfEarlierUse(limit, store, row, index, admittedMs, nowMs)
     const cost = costs[index] as number
+    costMax = Math.max(costMax, cost)
     if (cost === 0 || slice === undefined) continue
     const level = store.level(row, index, nowMs)
     const units = Math.ceil(weight * cost * limit.tokenUnits)
-    const count = (debt: number) =>
-      countPenalty(store, row, index, { cost, taken: cost, debt }, nowMs, slice)
+    const tokens = { cost, taken: cost, debt: 0 }
 
     if (idleTime === undefined) {
       const isInWindow = slice >= limit.algorithm.oldestActiveSlice(limit, store, row, index, nowMs)
-      count(0)
+      countPenalty(store, row, index, tokens, nowMs, slice)
       if (isInWindow) store.setLevel(row, index, level + units, nowMs)
     } else if (limit.algorithm.opensOnFirstHit) {
-      count(0)
+      countPenalty(store, row, index, tokens, nowMs, slice)
       const openedMs = openingOf({ store, row, index }, idleTime, admittedMs, nowMs)
       if (openedMs !== undefined)
         setWindow(limit, store, row, index, level + units, { openedMs, usedMs: nowMs })
@@ -70,13 +72,14 @@ export function bookLateAdmission(
       const levelMax = limit.debtUnitsMax + store.overshoot * limit.tokenUnits
       const raised = Math.min(level + idleTime.drain(units, admittedMs), levelMax)
       const owedUnits = Math.max(0, raised - Math.max(level, limit.capacityUnits))
-      count(Math.min(cost, Math.ceil(owedUnits / limit.tokenUnits)))
+      tokens.debt = Math.min(cost, Math.ceil(owedUnits / limit.tokenUnits))
+      countPenalty(store, row, index, tokens, nowMs, slice)
       store.setLevel(row, index, Math.max(level, raised), nowMs)
       idleTime.onRaised(Math.max(level, raised), nowMs)
     }
   }
   store.dirtyKeys.onLateCount(nowMs - admittedMs)
-  store.markAdmitted(row, Math.max(...costs))
+  store.markAdmitted(row, costMax)
 }
 
 /** This node admits a check that has waited since `admittedMs`: see `delayed-check.ts`. */

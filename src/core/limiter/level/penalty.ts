@@ -55,20 +55,30 @@ export function countPenalty(
   store: KeyStore,
   key: number,
   index: number,
-  { cost, taken, debt }: PenaltyTokens,
+  tokens: PenaltyTokens,
   nowMs: number,
   slice = sliceToCount(store.limits[index] as Limit, store, key, index, nowMs),
 ): void {
-  const counters = store.counters[index] as SlicedCounters
-  const countMax = validCountMax(store, key, index, slice)
   // The usual key has one row, which is this node's and has room.
   const { table } = store
   const isOwnRow = table.actor(key) === SELF && table.next(key) === NO_ROW
-  const sum = counters.count(key, slice) + cost
-  if (isOwnRow && debt === 0 && taken === cost && sum <= countMax) {
+  const sum = (store.counters[index] as SlicedCounters).count(key, slice) + tokens.cost
+  const isPlain = tokens.debt === 0 && tokens.taken === tokens.cost
+  if (isOwnRow && isPlain && sum <= validCountMax(store, index))
     store.raiseCount(key, index, slice, sum, nowMs)
-    return
-  }
+  else countAmongActors(store, key, index, tokens, nowMs, slice)
+}
+
+function countAmongActors(
+  store: KeyStore,
+  key: number,
+  index: number,
+  { cost, taken, debt }: PenaltyTokens,
+  nowMs: number,
+  slice: number,
+): void {
+  const counters = store.counters[index] as SlicedCounters
+  const countMax = validCountMax(store, index) + creditedTokens(store, key, index, slice)
   const count = (actors: readonly number[], tokens: number) => {
     let counted = 0
     for (const actor of actors) {
@@ -91,14 +101,13 @@ export function countPenalty(
 }
 
 /**
- * The highest count that a penalty may write into a slice. A window that opens on its first use may
- * end in this slice, so the penalty takes only one burst and leaves room for the next window.
+ * The highest count that a penalty may write into a slice without credits. A window that opens on its first
+ * use may end in this slice, so the penalty takes only one burst and leaves room for the next window.
  */
-function validCountMax(store: KeyStore, key: number, index: number, slice: number): number {
+function validCountMax(store: KeyStore, index: number): number {
   const { algorithm, policy, sliceMs, drainPerMs, tokenUnits } = store.limits[index] as Limit
   // Not `sliceCountMax`: a node also accepts the counts of its former limits, and any count in a table
   // that it has got from a peer before the rule changed here. Other peers may accept neither.
   const byPolicy = policy.burst + Math.ceil((drainPerMs * sliceMs) / tokenUnits)
-  const countMax = store.isShared && !algorithm.opensOnFirstHit ? COUNT_MAX : byPolicy
-  return countMax + creditedTokens(store, key, index, slice)
+  return store.isShared && !algorithm.opensOnFirstHit ? COUNT_MAX : byPolicy
 }

@@ -1,6 +1,8 @@
+import type { KeyHash } from '../key-hash.ts'
 import type { Limit } from '../limit.ts'
+import { SELF } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, ESTIMATED } from '../store/key-table.ts'
+import { ACTING, ESTIMATED, NO_ROW } from '../store/key-table.ts'
 import { estimateNewBuckets } from './estimate.ts'
 import { applyShare, endShare } from './share.ts'
 
@@ -10,6 +12,23 @@ import { applyShare, endShare } from './share.ts'
  * Invariant: for a key with the ACTING flag, a level is never below the true level of the stored counts, unless
  * `estimate.ts` takes the lowest one. Without that flag, a bucket has level 0 and the time of the last use.
  */
+
+/**
+ * Like `ensureKey`, for a key that this node is about to decide. A new key has no counts to start from, so its
+ * buckets are empty.
+ */
+export function ensureKeyToDecide(store: KeyStore, { hi, lo }: KeyHash, nowMs: number): number {
+  const known = store.table.find(hi, lo)
+  if (known !== NO_ROW) return known
+  const row = store.addKey(hi, lo, SELF, nowMs)
+  if (row === NO_ROW) return NO_ROW
+  for (let index = 0; index < store.limits.length; index++) {
+    if ((store.limits[index] as Limit).algorithm.hasBucketTime)
+      store.setBucket(row, index, 0, nowMs)
+  }
+  store.table.setFlag(row, ACTING)
+  return row
+}
 
 /** From now on this node decides the key. A partition share stays, even if the limits have changed. */
 export function decideFromNowOn(store: KeyStore, row: number, nowMs: number): void {

@@ -1,5 +1,5 @@
 import { oldestLive, sliceAt } from '../../../../crdt/sliced-counter.ts'
-import { countedTokens } from '../algorithms/counted-level.ts'
+import { hasCountedTokens } from '../algorithms/counted-level.ts'
 import { type KeyHash, keyId } from '../key-hash.ts'
 import { assumesEmptyPast } from '../level/estimate.ts'
 import type { Limit } from '../limit.ts'
@@ -74,7 +74,7 @@ export class IdleTime {
       return
     }
     // The bucket of a new key has the present time. Its counts show that it was empty before.
-    if (level === 0 && countedTokens(limit, store, row, index, nowMs) === 0)
+    if (level === 0 && !hasCountedTokens(limit, store, row, index, nowMs))
       this.recordUnused(nowMs, levelMs)
     else this.#addPause((nowMs - levelMs) * limit.drainPerMs - level, nowMs)
   }
@@ -196,11 +196,7 @@ export class IdleTimes {
       return recent.times
     }
     const last = recent ?? this.#older.get(id)
-    const known = last?.times
-    const times = store.limits.map((limit, index) => {
-      if (!needsIdleTime(limit)) return undefined
-      return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
-    })
+    const times = idleTimesFor(store.limits, last?.times)
     this.#recent.set(id, {
       rule,
       key,
@@ -231,6 +227,14 @@ export class IdleTimes {
     }
     return [...taken.values()]
   }
+}
+
+/** Keeps the `known` ones whose limits are the same. */
+function idleTimesFor(limits: readonly Limit[], known: KeyIdleTimes | undefined): KeyIdleTimes {
+  return limits.map((limit, index) => {
+    if (!needsIdleTime(limit)) return undefined
+    return known?.[index]?.isFor(limit) ? known[index] : new IdleTime(limit)
+  })
 }
 
 /** The idle times of a key that has been unused since `sinceMs`. */

@@ -33,10 +33,11 @@ export function isNear(
   const row = store.table.find(key.hi, key.lo)
   // Other nodes would admit it by the whole limit, and its owner would take the silence for a recovery.
   if (state.isFair && store.partitionMultiplier(row) > 1) return true
-  return state.rule.limits.some((_, index) => {
-    const { tokenUnits } = store.limits[index] as Limit
-    return leavesLittle(state, index, store.level(row, index, nowMs) / tokenUnits, others)
-  })
+  for (let index = 0; index < state.rule.limits.length; index++) {
+    const used = store.level(row, index, nowMs) / (store.limits[index] as Limit).tokenUnits
+    if (leavesLittle(state, index, used, others)) return true
+  }
+  return false
 }
 
 /** Whether the key would be near a limit or busy if it had the limits of `state`. */

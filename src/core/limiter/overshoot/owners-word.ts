@@ -40,12 +40,15 @@ export class OwnersWord {
     this.#formerUnits = NONE
   }
 
-  /** `book` counts a report of the key. */
-  aroundReport(store: KeyStore, row: number, book: () => void, nowMs: number): void {
-    const before = [...store.levels(row, nowMs)]
+  /** Call it before a report of the key is booked. Returns the levels for `afterReport`. */
+  beforeReport(store: KeyStore, row: number, nowMs: number): readonly number[] {
+    const before = store.limits.map((_, at) => store.level(row, at, nowMs))
     if (this.#emptyAtMs === NONE)
       this.#emptyAtMs = before.map((level, at) => nowMs + store.timeToFreeMs(row, at, level, nowMs))
-    book()
+    return before
+  }
+
+  afterReport(store: KeyStore, row: number, before: readonly number[], nowMs: number): void {
     this.#lateUnits = before.map((level, at) => {
       return (this.#lateUnits[at] ?? 0) + Math.max(0, store.level(row, at, nowMs) - level)
     })

@@ -25,16 +25,19 @@ export class UnusedReturns {
     this.#recent.set(keyId(key), returns.slice(-RETURNS_PER_KEY_MAX))
   }
 
-  /** Returns the part of an admission's cost that has not been given back under this limit. */
-  deduct(key: KeyHash, index: number, cost: number, admittedMs: number): number {
-    let rest = cost
+  /** For each of so many limits: the part of an admission's cost that has not been given back. */
+  deduct(key: KeyHash, limits: number, cost: number, admittedMs: number): readonly number[] {
+    const costs: number[] = []
+    while (costs.length < limits) costs.push(cost)
+    if (this.#recent.size === 0) return costs
     for (const { atMs, tokens } of this.#of(key)) {
-      const unused = tokens[index] ?? 0
-      if (atMs <= admittedMs || unused === 0) continue
-      tokens[index] = Math.max(0, unused - rest)
-      rest = Math.max(0, rest - unused)
+      for (let index = 0; atMs > admittedMs && index < Math.min(limits, tokens.length); index++) {
+        const deducted = Math.min(costs[index] as number, tokens[index] as number)
+        costs[index] = (costs[index] as number) - deducted
+        tokens[index] = (tokens[index] as number) - deducted
+      }
     }
-    return rest
+    return costs
   }
 
   #of(key: KeyHash): readonly UnusedReturn[] {

@@ -33,8 +33,7 @@ export function addActorRow(store: Rows, key: number, actor: number): number {
 export function initialiseRow({ table, actors }: Rows, row: number, actor: number): number {
   if (row === NO_ROW) return row
   actors.retain(actor)
-  if (actors.isCredit(actor)) table.setFlag(row, CREDIT)
-  if (actors.countsDebts(actor)) table.setFlag(row, DEBT)
+  table.setFlag(row, actors.rowFlags(actor))
   return row
 }
 
@@ -60,8 +59,9 @@ export function updateDigest(
   change: number,
 ): void {
   const { table } = store
-  if (table.actor(row) === ELSEWHERE) return
-  const tag = store.actors.tag(table.actor(row))
+  const actor = table.actor(row)
+  if (actor === ELSEWHERE) return
+  const tag = store.actors.tag(actor)
   const digest = store.digests[index] as SliceDigest
   digest.add(table.hi(row), table.lo(row), tag, slice, change)
 }

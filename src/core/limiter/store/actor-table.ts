@@ -1,5 +1,6 @@
 import { type Actor, countsDebts, debtActorsOf, type NodeId } from '../../../../crdt/node-id.ts'
 import { type Scope, scopeOf } from '../../../../crdt/summary.ts'
+import { CREDIT, DEBT } from './key-table.ts'
 
 /** Maximum number of actors with counts. Counts of further actors are not kept. */
 export const ACTORS_MAX = 4_096
@@ -25,20 +26,24 @@ export const OWN_ACTORS: readonly number[] = [SELF, ...DEBT_ACTORS]
  * reused when no row has it any more: actors of old incarnations disappear with their slices.
  */
 export class ActorTable {
+  readonly self: Actor
   readonly #actors: (Actor | undefined)[]
   readonly #tags: number[]
   readonly #scopes: Scope[]
+  /** The flags of each actor's rows. */
+  readonly #rowFlags: number[] = [0, 0]
   readonly #isMember: (actor: Actor) => boolean
   #summaries = 0
   readonly #rowCounts: number[] = [1, 1]
   /** The actor numbers of each node: one per incarnation, so usually only one. */
   readonly #numbersByNode = new Map<NodeId, number[]>()
   readonly #freeNumbers: number[] = []
-  /** The number of this node's credits, while a row has any. */
-  #creditNumber: number | undefined
+  /** The number of this node's credits, while a row has any. Only the table sets it. */
+  creditNumber: number | undefined
 
   /** `isMember`: whether the process of an actor is a living member of the cluster. */
   constructor(self: Actor, isMember: (actor: Actor) => boolean = () => false) {
+    this.self = self
     this.#isMember = isMember
     this.#scopes = [scopeOf(self), scopeOf(self)]
     this.#actors = [self, self]
@@ -48,10 +53,6 @@ export class ActorTable {
     for (const actor of [...debtActors, { ...(debtActors[0] as Actor), credit: true } as const]) {
       this.retain(this.register(actor) as number)
     }
-  }
-
-  get self(): Actor {
-    return this.get(SELF)
   }
 
   /**
@@ -68,6 +69,7 @@ export class ActorTable {
     if (scope.isSummary) this.#summaries += 1
     this.#actors[number] = actor
     this.#tags[number] = digestTag(actorName(actor))
+    this.#rowFlags[number] = (actor.credit ? CREDIT : 0) | (countsDebts(actor) ? DEBT : 0)
     this.#rowCounts[number] = 0
     this.#numbersByNode.set(actor.node, [...numbers, number])
     return number
@@ -79,18 +81,13 @@ export class ActorTable {
    */
   withCredit<Result>(act: (credit: number) => Result): Result | undefined {
     const { node, incarnation } = this.self
-    const credit = this.#creditNumber ?? this.register({ node, incarnation, credit: true })
+    const credit = this.creditNumber ?? this.register({ node, incarnation, credit: true })
     if (credit === undefined) return undefined
-    this.#creditNumber = credit
+    this.creditNumber = credit
     this.retain(credit)
     const result = act(credit)
     this.release(credit)
     return result
-  }
-
-  /** The number of this node's credits; undefined if there are none. */
-  get creditNumber(): number | undefined {
-    return this.#creditNumber
   }
 
   /** Whether only this node writes the counts of an actor. */
@@ -123,11 +120,12 @@ export class ActorTable {
   }
 
   isCredit(number: number): boolean {
-    return this.get(number).credit === true
+    return (this.rowFlags(number) & CREDIT) !== 0
   }
 
-  countsDebts(number: number): boolean {
-    return number > ELSEWHERE && countsDebts(this.get(number))
+  /** `CREDIT` and `DEBT`, as far as they apply to the rows of an actor. */
+  rowFlags(number: number): number {
+    return this.#rowFlags[number] as number
   }
 
   get(number: number): Actor {
@@ -151,7 +149,7 @@ export class ActorTable {
     const rows = (this.#rowCounts[number] as number) - 1
     this.#rowCounts[number] = rows
     if (rows > 0) return
-    if (number === this.#creditNumber) this.#creditNumber = undefined
+    if (number === this.creditNumber) this.creditNumber = undefined
     if (this.scope(number).isSummary) this.#summaries -= 1
     const { node } = this.get(number)
     const numbers = (this.#numbersByNode.get(node) ?? []).filter((other) => other !== number)

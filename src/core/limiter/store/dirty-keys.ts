@@ -79,7 +79,12 @@ export class DirtyKeys {
     this.writes += 1
     this.#changed?.add(key)
     const at = this.#offset + key * this.#stride
-    if (!this.#table.hasFlag(key, DIRTY)) this.#markDirty(key, at)
+    if (!this.#table.hasFlag(key, DIRTY)) {
+      if (!this.#table.hasFlag(key, QUEUED)) this.#queue.push(key)
+      this.#table.setFlag(key, DIRTY | QUEUED)
+      this.#words[at] = 0
+      if (this.#resumed.size > 0) this.#resumed.delete(key)
+    }
     const before = this.#words[at] as number
     const deferral = this.#deferralOf(key)
     if (deferral !== undefined) deferral.served = NO_REPLICAS
@@ -120,10 +125,13 @@ export class DirtyKeys {
   /** Puts the deferred keys at the front of the queue. */
   resume(): void {
     if (this.#deferred.size + this.#resumed.size === 0) return
-    const later = Array.from({ length: this.size }, () => this.#queue.shift())
-    for (const key of [...this.#deferred.keys(), ...later]) this.#queue.push(key)
-    // A round that has not ended still has resumed keys.
-    for (const key of later) {
+    const queue = this.#queue
+    const later = queue.size
+    for (const key of this.#deferred.keys()) queue.push(key)
+    for (let left = later; left > 0; left--) {
+      const key = queue.shift()
+      queue.push(key)
+      // A round that has not ended still has resumed keys.
       const deferral = this.#resumed.get(key)
       if (deferral !== undefined) this.#deferred.set(key, deferral)
     }
@@ -139,13 +147,6 @@ export class DirtyKeys {
   #requestFlush(key: number): void {
     if (this.#flushRequests.length < FLUSH_REQUESTS_MAX) this.#flushRequests.push(key)
     this.#onFlushRequest?.()
-  }
-
-  #markDirty(key: number, at: number): void {
-    if (!this.#table.hasFlag(key, QUEUED)) this.#queue.push(key)
-    this.#table.setFlag(key, DIRTY | QUEUED)
-    this.#words[at] = 0
-    if (this.#resumed.size > 0) this.#resumed.delete(key)
   }
 
   /** Number of keys to take. Some of them may have been removed meanwhile. */
@@ -164,7 +165,7 @@ export class DirtyKeys {
       keys.push(key)
       this.#remember(key)
     }
-    if (this.size === 0)
+    if (this.size === 0 && this.flushRequested)
       this.#flushRequests = this.#flushRequests.filter((key) => this.#deferred.has(key))
     return keys
   }
@@ -215,30 +216,27 @@ export class DirtyKeys {
 export class RowQueue {
   #ring = new Int32Array(CAPACITY_MIN)
   #head = 0
-  #size = 0
-
-  get size(): number {
-    return this.#size
-  }
+  /** Only the queue changes it. */
+  size = 0
 
   push(row: number): void {
-    if (this.#size === this.#ring.length) this.#resize(this.#ring.length * 2)
-    this.#ring[(this.#head + this.#size) & (this.#ring.length - 1)] = row
-    this.#size += 1
+    if (this.size === this.#ring.length) this.#resize(this.#ring.length * 2)
+    this.#ring[(this.#head + this.size) & (this.#ring.length - 1)] = row
+    this.size += 1
   }
 
   /** Removes and returns the oldest row. The queue must not be empty. */
   shift(): number {
     const row = this.#ring[this.#head] as number
     this.#head = (this.#head + 1) & (this.#ring.length - 1)
-    this.#size -= 1
-    if (this.#size === 0 && this.#ring.length > CAPACITY_MIN) this.#resize(CAPACITY_MIN)
+    this.size -= 1
+    if (this.size === 0 && this.#ring.length > CAPACITY_MIN) this.#resize(CAPACITY_MIN)
     return row
   }
 
   /** From the oldest to the newest. */
   *[Symbol.iterator](): IterableIterator<number> {
-    for (let at = 0; at < this.#size; at++) yield this.#at(at)
+    for (let at = 0; at < this.size; at++) yield this.#at(at)
   }
 
   #at(offset: number): number {
@@ -247,7 +245,7 @@ export class RowQueue {
 
   #resize(rows: number): void {
     const ring = new Int32Array(rows)
-    for (let at = 0; at < this.#size; at++) ring[at] = this.#at(at)
+    for (let at = 0; at < this.size; at++) ring[at] = this.#at(at)
     this.#ring = ring
     this.#head = 0
   }

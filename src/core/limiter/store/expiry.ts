@@ -16,7 +16,7 @@ export function removeExpired(
   reachesAll = false,
 ): void {
   const { table } = store
-  store.issuedLeases.expireAll(store, nowMs)
+  if (store.issuedLeases.isInUse) store.issuedLeases.expireAll(store, nowMs)
   store.overfilledKeys.sweep(nowMs)
   store.permitRefusals.sweep(nowMs)
   const rows = Math.min(rowsMax, table.highWaterRow)
@@ -26,8 +26,8 @@ export function removeExpired(
     if (reachesAll && table.hasFlag(key, PARTITION_MULTIPLIED))
       endUnusedShare(store.ofKey(key), key, nowMs)
     if (!table.hasFlag(key, HEAD) || table.hasFlag(key, DIRTY)) continue
-    removeExpiredActors(store, key, oldest, nowMs)
-    const hasCounts = table.next(key) !== NO_ROW || hasLiveCounts(store, key, oldest)
+    const hasCounts =
+      removeExpiredActors(store, key, oldest, nowMs) || hasLiveCounts(store, key, oldest)
     if (!hasCounts && isFull(store, key, nowMs)) store.removeKey(key, nowMs)
   }
 }
@@ -47,18 +47,20 @@ function isFull(store: KeyStore, key: number, nowMs: number): boolean {
   return true
 }
 
+/** Returns whether the key still has more than one row. */
 function removeExpiredActors(
   store: KeyStore,
   key: number,
   oldest: readonly number[],
   nowMs: number,
-): void {
+): boolean {
   const { table } = store
   let row = key
-  while (table.next(row) !== NO_ROW) {
-    if (hasLiveCounts(store, table.next(row), oldest)) row = table.next(row)
+  for (let next = table.next(row); next !== NO_ROW; next = table.next(row)) {
+    if (hasLiveCounts(store, next, oldest)) row = next
     else removeNextRow(store, row, nowMs)
   }
+  return row !== key
 }
 
 function hasLiveCounts({ counters }: KeyStore, row: number, oldest: readonly number[]): boolean {

@@ -29,6 +29,8 @@ export function lastExpiryMs(endMs: number): number {
  */
 export class IssuedLeases {
   readonly #pools = new Map<number, LeasePool[]>()
+  /** False until the first lease. Most tables never issue one, so their levels need not ask. */
+  isInUse = false
 
   get keyCount(): number {
     return this.#pools.size
@@ -49,6 +51,7 @@ export class IssuedLeases {
   /** `lastMs` is the last millisecond in which the tokens may be used. */
   add(key: number, tokens: number, lastMs: number): void {
     const untilMs = (Math.floor(lastMs / EXPIRY_GRANULARITY_MS) + 1) * EXPIRY_GRANULARITY_MS
+    this.isInUse = true
     const pools = this.#pools.get(key)
     if (pools === undefined) this.#pools.set(key, [{ tokens, untilMs }])
     else {

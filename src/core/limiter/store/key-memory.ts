@@ -151,7 +151,8 @@ export class KeyMemory {
   rows(key: number): KeyRows {
     const { debits, credits } = this.#rows
     let hasDebts = false
-    let [debit, credit] = [0, 0]
+    let debit = 0
+    let credit = 0
     for (let row = key; row !== NO_ROW; row = this.table.next(row)) {
       if (this.table.hasFlag(row, CREDIT)) credits[credit++] = row
       else debits[debit++] = row

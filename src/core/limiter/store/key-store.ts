@@ -27,6 +27,13 @@ import { BUCKET_DOUBLES, BUCKETS_OFFSET } from './row-layout.ts'
  * `row-layout.ts` describes the memory of a row.
  */
 export class KeyStore implements Buckets {
+  /** The name of the table in messages with counts. */
+  readonly tableName: string
+  /** Only `changeLimits` sets the limits and their roles. */
+  limits: readonly Limit[]
+  roles: Roles
+  /** Whether keys with different limits share the memory of this store. */
+  readonly isShared: boolean
   readonly table: KeyTable
   readonly actors: ActorTable
   readonly counters: readonly SlicedCounters[]
@@ -36,6 +43,9 @@ export class KeyStore implements Buckets {
   readonly dirtyKeys: DirtyKeys
   /** Own counts that other nodes may still use through leases. */
   readonly issuedLeases: IssuedLeases
+  readonly eviction: Eviction
+  readonly overfilledKeys: KeyTimes
+  readonly permitRefusals: KeyTimes
   /** All tables of the rule, if there are several. A key may have counts in each of them. */
   ruleTables: readonly KeyStore[] = NO_TABLES
   readonly #memory: KeyMemory
@@ -44,8 +54,6 @@ export class KeyStore implements Buckets {
   readonly #limitColumn: LimitColumn<KeyStore> | undefined
   /** The limits of this store in the column. */
   readonly #limitWords: readonly number[]
-  #limits: readonly Limit[]
-  #roles: Roles
   /** A key with more unsent tokens requests an early flush. */
   #flushTokens: number
   /** That of the rule, for the size of the cluster at the last decision. So many admitted tokens may wait for their round, too. */
@@ -54,6 +62,7 @@ export class KeyStore implements Buckets {
   /** `limitColumn`: if the store is only for the keys in `memory` that have these limits. */
   constructor(memory: KeyMemory, limits: readonly Limit[], limitColumn?: LimitColumn<KeyStore>) {
     this.#memory = memory
+    this.tableName = memory.name
     this.table = memory.table
     this.actors = memory.actors
     this.counters = memory.counters
@@ -61,14 +70,18 @@ export class KeyStore implements Buckets {
     this.dates = memory.dates
     this.dirtyKeys = memory.dirtyKeys
     this.issuedLeases = memory.issuedLeases
+    this.eviction = memory.eviction
+    this.overfilledKeys = memory.overfilledKeys
+    this.permitRefusals = memory.permitRefusals
     this.#rowDoubles = memory.rowDoubles
-    this.#limits = limits
-    this.#roles = rolesOf(limits)
+    this.limits = limits
+    this.roles = rolesOf(limits)
     this.#flushTokens = memory.flushTokens(limits)
     const { limitWords, gossipIntervalMs } = memory
     this.#limitWords = limitColumn === undefined ? UNKNOWN_LIMITS : wordsOfLimits(limits)
     this.#limitColumn =
       limitColumn ?? (limitWords && new LimitColumn<KeyStore>(limitWords, this, gossipIntervalMs))
+    this.isShared = this.#limitColumn !== undefined
   }
 
   /** A store for keys with other limits in the same memory. Their slices are equal. */
@@ -87,14 +100,9 @@ export class KeyStore implements Buckets {
     return this.#limitColumn === undefined || this.#limitColumn.has(key, this.#limitWords)
   }
 
-  /** Whether keys with different limits share the memory of this store. */
-  get isShared(): boolean {
-    return this.#limitColumn !== undefined
-  }
-
   /** Whether this is a store for keys of which this node knows the counts, but not the limits. */
   get hasUnknownLimits(): boolean {
-    return this.#limits[0]?.receivedRole !== undefined
+    return this.limits[0]?.receivedRole !== undefined
   }
 
   /** From now on the key has the limits of this store. Its levels must have been converted. */
@@ -102,24 +110,11 @@ export class KeyStore implements Buckets {
     this.#limitColumn?.set(key, this.#limitWords)
   }
 
-  /** The name of the table in messages with counts. */
-  get tableName(): string {
-    return this.#memory.name
-  }
-
-  get limits(): readonly Limit[] {
-    return this.#limits
-  }
-
   /** Sets other limits with equal slices; see `limit-change.ts`. */
   changeLimits(limits: readonly Limit[]): void {
-    this.#limits = limits
-    this.#roles = rolesOf(limits)
+    this.limits = limits
+    this.roles = rolesOf(limits)
     this.#flushTokens = this.#memory.flushTokens(limits)
-  }
-
-  get roles(): Roles {
-    return this.#roles
   }
 
   /** Moves each limit with its rings and digests. Not for shared tables: see `reorder-counts.ts`. */
@@ -127,23 +122,20 @@ export class KeyStore implements Buckets {
     const { counters, digests } = this.#memory
     counters.splice(0, order.length, ...inOrder(counters, order))
     digests.splice(0, order.length, ...inOrder(digests, order))
-    this.changeLimits(inOrder(this.#limits, order))
+    this.changeLimits(inOrder(this.limits, order))
   }
 
   /** Whether the counts of each limit have slices of these lengths. */
   hasSlices(sliceMs: readonly number[]): boolean {
-    return (
-      this.#limits.length === sliceMs.length &&
-      this.#limits.every((limit, index) => limit.sliceMs === sliceMs[index])
-    )
-  }
-
-  get eviction(): Eviction {
-    return this.#memory.eviction
+    const { limits } = this
+    for (let index = 0; index < limits.length; index++) {
+      if ((limits[index] as Limit).sliceMs !== sliceMs[index]) return false
+    }
+    return limits.length === sliceMs.length
   }
 
   get evicted(): number {
-    return this.#memory.eviction.evictedCount
+    return this.eviction.evictedCount
   }
 
   /**
@@ -151,27 +143,34 @@ export class KeyStore implements Buckets {
    * not be evicted.
    */
   ensureKey(hi: number, lo: number, actor: number, nowMs: number): number {
-    const row = this.ensureKeyIfRoom(hi, lo, actor)
-    if (row !== NO_ROW || !this.evictKey(NO_ROW, nowMs)) return row
-    return this.ensureKeyIfRoom(hi, lo, actor)
-  }
-
-  /** Returns the row with the counts of `actor` for this key, and creates it if needed. */
-  ensureActorRow(key: number, actor: number, nowMs: number): number {
-    const row = this.ensureActorRowIfRoom(key, actor)
-    if (row !== NO_ROW || !this.evictKey(key, nowMs)) return row
-    return this.ensureActorRowIfRoom(key, actor)
+    const row = this.table.find(hi, lo)
+    return row === NO_ROW ? this.addKey(hi, lo, actor, nowMs) : row
   }
 
   /** Like `ensureKey`, but it evicts nothing. */
   ensureKeyIfRoom(hi: number, lo: number, actor: number): number {
-    const existing = this.table.find(hi, lo)
-    if (existing !== NO_ROW) return existing
-    const row = initialiseRow(this, this.table.insert(hi, lo, actor), actor)
-    if (row !== NO_ROW) this.assignKey(row)
-    return row
+    const row = this.table.find(hi, lo)
+    return row === NO_ROW ? this.addKey(hi, lo, actor) : row
   }
 
+  /** Adds a key that the table lacks. With `nowMs`, a full table evicts another one. NO_ROW if there is no room. */
+  addKey(hi: number, lo: number, actor: number, nowMs?: number): number {
+    let row = this.table.insert(hi, lo, actor)
+    if (row === NO_ROW && nowMs !== undefined && this.evictKey(NO_ROW, nowMs))
+      row = this.table.insert(hi, lo, actor)
+    if (row !== NO_ROW && this.isShared) this.assignKey(row)
+    return initialiseRow(this, row, actor)
+  }
+
+  /** Returns the row with the counts of `actor` for this key, and creates it if needed. */
+  ensureActorRow(key: number, actor: number, nowMs: number): number {
+    const existing = this.table.findActorRow(key, actor)
+    if (existing !== NO_ROW) return existing
+    if (this.table.isFull) this.evictKey(key, nowMs)
+    return addActorRow(this, key, actor)
+  }
+
+  /** Like `ensureActorRow`, but it evicts nothing. */
   ensureActorRowIfRoom(key: number, actor: number): number {
     const existing = this.table.findActorRow(key, actor)
     return existing === NO_ROW ? addActorRow(this, key, actor) : existing
@@ -179,8 +178,9 @@ export class KeyStore implements Buckets {
 
   /** Units in use by the acting owner's bucket. */
   level(key: number, index: number, nowMs: number): number {
-    const limit = this.#limits[index] as Limit
-    const leased = this.issuedLeases.leasedUnits(this, key, index, nowMs)
+    const limit = this.limits[index] as Limit
+    const leases = this.issuedLeases
+    const leased = leases.isInUse ? leases.leasedUnits(this, key, index, nowMs) : 0
     return limit.algorithm.level(limit, this, key, index, nowMs) + leased
   }
 
@@ -195,17 +195,20 @@ export class KeyStore implements Buckets {
 
   /** Only `level/` calls this and `setBucket`. */
   setLevel(key: number, index: number, level: number, nowMs: number): void {
-    const limit = this.#limits[index] as Limit
-    const inBucket = this.issuedLeases.levelWithoutLeases(this, key, index, level, nowMs)
+    const limit = this.limits[index] as Limit
+    const leases = this.issuedLeases
+    const inBucket = leases.isInUse
+      ? leases.levelWithoutLeases(this, key, index, level, nowMs)
+      : level
     limit.algorithm.setLevel(limit, this, key, index, inBucket, nowMs)
   }
 
   /** Milliseconds until this many of the units in use are free, if nothing more is taken. */
   timeToFreeMs(key: number, index: number, units: number, nowMs: number): number {
-    const limit = this.#limits[index] as Limit
-    if (this.issuedLeases.leasedUnits(this, key, index, nowMs) > 0) {
-      return this.issuedLeases.timeToFreeMs(this, key, index, units, nowMs)
-    }
+    const limit = this.limits[index] as Limit
+    const leases = this.issuedLeases
+    if (leases.isInUse && leases.leasedUnits(this, key, index, nowMs) > 0)
+      return leases.timeToFreeMs(this, key, index, units, nowMs)
     return limit.algorithm.timeToFreeMs(limit, this, key, index, units, nowMs)
   }
 
@@ -214,7 +217,7 @@ export class KeyStore implements Buckets {
    * by tokens that were counted in other tables; see `fold`.
    */
   replicatedLevel(key: number, index: number, nowMs: number, elsewhere?: SlicedTokens): number {
-    const limit = this.#limits[index] as Limit
+    const limit = this.limits[index] as Limit
     const rows = elsewhere === undefined && key !== NO_ROW ? this.rows(key) : this.ownRows(key)
     const counters = this.counters[index] as SlicedCounters
     const bucketMs = key === NO_ROW ? 0 : this.bucketTimeMs(key, index)
@@ -263,18 +266,10 @@ export class KeyStore implements Buckets {
   /** Removes what only the decider of a key keeps beside its bucket. */
   forgetDecisions(key: number): void {
     this.issuedLeases.removeKey(key)
-    this.#memory.overfilledKeys.remove(key)
-    this.#memory.permitRefusals.remove(key)
+    this.overfilledKeys.remove(key)
+    this.permitRefusals.remove(key)
     this.refusedKeys?.remove(key)
     this.#memory.loweredLevels?.remove(key)
-  }
-
-  get overfilledKeys(): KeyTimes {
-    return this.#memory.overfilledKeys
-  }
-
-  get permitRefusals(): KeyTimes {
-    return this.#memory.permitRefusals
   }
 
   /** Undefined unless this node has decided a key by lowered limits during the present adaptation. */
@@ -283,7 +278,7 @@ export class KeyStore implements Buckets {
   }
 
   ensureLoweredLevels(): LoweredLevels {
-    this.#memory.loweredLevels ??= new LoweredLevels(this.table.rowsMax, this.#limits.length)
+    this.#memory.loweredLevels ??= new LoweredLevels(this.table.rowsMax, this.limits.length)
     return this.#memory.loweredLevels
   }
 
@@ -314,7 +309,8 @@ export class KeyStore implements Buckets {
 
   /** The current weight of a token of this key, unless a check of this node takes it. */
   partitionMultiplier(key: number): number {
-    return this.partitionShare(key)?.isLifted ? 1 : this.chargedMultiplier(key)
+    const share = this.partitionShare(key)
+    return share === undefined || share.isLifted ? 1 : share.weight
   }
 
   /** The weight with which the tokens in use may have been charged, also under a lifted share. */
@@ -424,7 +420,7 @@ export class KeyStore implements Buckets {
    * is their worth. Otherwise two full tables would forever send each other the keys that each has just evicted.
    */
   evictKey(excluded: number, nowMs: number, below?: number): boolean {
-    const victim = this.#memory.eviction.selectVictim(this, excluded, nowMs, below)
+    const victim = this.eviction.selectVictim(this, excluded, nowMs, below)
     if (victim === NO_ROW) return false
     this.removeKey(victim, nowMs)
     return true

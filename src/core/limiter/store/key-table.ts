@@ -56,10 +56,12 @@ export class KeyTable {
   readonly #onGrowth: ((words: Uint32Array) => void) | undefined
   #index: Uint32Array
   #indexMask: number
-  #keyCount = 0
-  #rowCount = 0
-  /** Rows from here on were never used. */
-  #highWaterRow = 0
+  // Only the table changes these three numbers.
+  keyCount = 0
+  /** Rows in use: a key has one for each of its actors. */
+  rowCount = 0
+  /** Rows from here on were never used. A sweep has to visit those below. */
+  highWaterRow = 0
   /** Head of the list of free rows, linked through their next words. */
   #freeListHead = 0
   /**
@@ -86,22 +88,8 @@ export class KeyTable {
     return this.#words
   }
 
-  get keyCount(): number {
-    return this.#keyCount
-  }
-
-  /** Rows in use: a key has one for each of its actors. */
-  get rowCount(): number {
-    return this.#rowCount
-  }
-
   get isFull(): boolean {
-    return this.#rowCount === this.rowsMax
-  }
-
-  /** Rows below this number may be in use. A sweep has to visit them. */
-  get highWaterRow(): number {
-    return this.#highWaterRow
+    return this.rowCount === this.rowsMax
   }
 
   find(hi: number, lo: number): number {
@@ -116,11 +104,10 @@ export class KeyTable {
 
   /** Inserts a key that is not in the table yet. Returns NO_ROW if all rows are in use. */
   insert(hi: number, lo: number, actor: number): number {
-    const row = this.#allocateRow(hi, lo, actor)
+    const row = this.#allocateRow(hi, lo, actor | HEAD)
     if (row === NO_ROW) return NO_ROW
-    this.setFlag(row, HEAD)
     this.#addToIndex(row)
-    this.#keyCount += 1
+    this.keyCount += 1
     return row
   }
 
@@ -158,7 +145,7 @@ export class KeyTable {
   removeKey(key: number): void {
     this.#removeFromIndex(key)
     this.#freeRow(key)
-    this.#keyCount -= 1
+    this.keyCount -= 1
   }
 
   next(row: number): number {
@@ -196,23 +183,23 @@ export class KeyTable {
     this.#words[at] = (this.#words[at] as number) & ~flag
   }
 
-  #allocateRow(hi: number, lo: number, actor: number): number {
+  #allocateRow(hi: number, lo: number, flags: number): number {
     let row = this.#freeListHead - 1
     if (row !== NO_ROW) this.#freeListHead = this.#words[row * this.#stride + NEXT] as number
-    else if (this.#highWaterRow < this.rowsMax) row = this.#useNextRow()
+    else if (this.highWaterRow < this.rowsMax) row = this.#useNextRow()
     else return NO_ROW
-    this.#rowCount += 1
+    this.rowCount += 1
     const base = row * this.#stride
     this.#words[base + HI] = hi
     this.#words[base + LO] = lo
     this.#words[base + NEXT] = 0
-    this.#words[base + FLAGS] = actor | ((this.#words[base + FLAGS] as number) & QUEUED)
+    this.#words[base + FLAGS] = flags | ((this.#words[base + FLAGS] as number) & QUEUED)
     return row
   }
 
   #useNextRow(): number {
-    if (this.#highWaterRow * this.#stride === this.#words.length) this.#grow()
-    const row = this.#highWaterRow++
+    if (this.highWaterRow * this.#stride === this.#words.length) this.#grow()
+    const row = this.highWaterRow++
     if (row >= Math.max(KNOWN_ROWS_MIN, this.#knownRows)) {
       this.#knownRows = Math.min(this.rowsMax, row * 2)
       const rowBytes = this.#stride * this.#words.BYTES_PER_ELEMENT
@@ -223,19 +210,19 @@ export class KeyTable {
   }
 
   #grow(): void {
-    const rows = grownLength(this.#highWaterRow + 1, this.rowsMax)
+    const rows = grownLength(this.highWaterRow + 1, this.rowsMax)
     const words = reserve(Uint32Array, rows * this.#stride)
     words.set(this.#words)
     this.#words = words
     this.#index = createIndex(rows, this.rowsMax)
     this.#indexMask = this.#index.length - 1
-    for (let row = 0; row < this.#highWaterRow; row++)
+    for (let row = 0; row < this.highWaterRow; row++)
       if (this.hasFlag(row, HEAD)) this.#addToIndex(row)
     this.#onGrowth?.(words)
   }
 
   #freeRow(row: number): void {
-    this.#rowCount -= 1
+    this.rowCount -= 1
     const at = row * this.#stride
     this.#words[at + FLAGS] = (this.#words[at + FLAGS] as number) & QUEUED
     this.#words[at + NEXT] = this.#freeListHead

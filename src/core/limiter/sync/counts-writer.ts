@@ -8,6 +8,7 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { slicesForDates, wordsOfDates } from '../../../../crdt/use-dates.ts'
+import type { Limit } from '../limit.ts'
 import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -38,11 +39,17 @@ export function writeByRecipient<Recipient>(
 ): Map<Recipient, Counts[]> {
   const writers = new Map<Recipient, CountsWriter>()
   write((recipient) => {
-    const writer = writers.get(recipient) ?? newWriter(nowMs)
-    writers.set(recipient, writer)
+    let writer = writers.get(recipient)
+    if (writer === undefined) {
+      writer = newWriter(nowMs)
+      writers.set(recipient, writer)
+    }
     return writer
   })
-  return new Map([...writers].map(([recipient, writer]) => [recipient, writer.finish()]))
+  const counts = new Map<Recipient, Counts[]>()
+  for (const recipient of writers.keys())
+    counts.set(recipient, (writers.get(recipient) as CountsWriter).finish())
+  return counts
 }
 
 /**
@@ -225,13 +232,17 @@ export class CountsWriter {
   }
 
   #addBlock(store: KeyStore, roles: Roles): OpenBlock {
-    const block: OpenBlock = {
-      rule: store.tableName,
-      sliceMs: store.limits.map((limit) => limit.sliceMs),
-      base: store.counters.map((rings) => this.#baseOf(store, rings)),
-      entries: [],
-      ...(roles && { roles }),
+    const sliceMs: number[] = []
+    const base: number[] = []
+    for (let index = 0; index < store.limits.length; index++) {
+      sliceMs.push((store.limits[index] as Limit).sliceMs)
+      base.push(this.#baseOf(store, store.counters[index] as SlicedCounters))
     }
+    const rule = store.tableName
+    const block: OpenBlock =
+      roles === undefined
+        ? { rule, sliceMs, base, entries: [] }
+        : { rule, sliceMs, base, entries: [], roles }
     this.#blocks.push(block)
     this.#encodedBlocks += encodedBlocks(roles)
     return block

@@ -49,13 +49,17 @@ export class Deltas {
         const hi = table.hi(key)
         // Weir's own rules record resets and slots, whose urgency no burst describes.
         const mayWait = !dirtyKeys.isUrgent(key) && !this.#tables.isInternal(tableName)
-        const [recipients, earlier] = [recipientsOf(hi), dirtyKeys.servedReplicas(key)]
-        const served = recipients.filter((recipient) => {
-          if (recipient === this.#self || earlier.includes(recipient)) return true
-          if (mayWait && defers?.(hi, recipient)) return false
-          writerOf(recipient).addOwnRows(store, key, sinceMs)
-          return true
-        })
+        const recipients = recipientsOf(hi)
+        const earlier = dirtyKeys.servedReplicas(key)
+        const served: Recipient[] = []
+        for (let at = 0; at < recipients.length; at++) {
+          const recipient = recipients[at] as Recipient
+          if (recipient !== this.#self && !earlier.includes(recipient)) {
+            if (mayWait && defers?.(hi, recipient)) continue
+            writerOf(recipient).addOwnRows(store, key, sinceMs)
+          }
+          served.push(recipient)
+        }
         if (served.length < recipients.length) dirtyKeys.defer(key, served, sinceMs)
       })
     })
@@ -95,12 +99,14 @@ export class Deltas {
     let left = keysMax
     for (const { store } of this.#allTables()) {
       const waiting = store.dirtyKeys.size
+      if (waiting === 0 && !store.dirtyKeys.flushRequested) continue
       for (const key of store.dirtyKeys.take(left)) visit(store, key)
       left -= Math.min(left, waiting)
     }
   }
 
   #allTables(): readonly RuleState[] {
-    return [...this.#tables.former(), ...this.#tables.present()]
+    const former = this.#tables.former()
+    return former.length === 0 ? this.#tables.present() : [...former, ...this.#tables.present()]
   }
 }

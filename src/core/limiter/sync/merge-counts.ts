@@ -9,6 +9,7 @@ import {
   subtractUncounted,
 } from '../level/late-counts.ts'
 import { type Limit, limitOf } from '../limit.ts'
+import { addActorRow } from '../store/actor-rows.ts'
 import type { ActorTable } from '../store/actor-table.ts'
 import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
@@ -124,14 +125,14 @@ export class CountsMerger {
 
   #mergeOverlapping(nowMs: number): void {
     const entries = this.#overlapping
+    if (entries === undefined) return
     this.#overlapping = undefined
-    const tokens =
-      entries?.merge(
-        (block, at) => this.#makeRoom(entries.store, entries.key, block, at, nowMs, true),
-        nowMs,
-      ) ?? 0
-    if (entries?.dropped) this.#dropOfKey(entries.store, entries.key, entries.dropped, nowMs)
-    if (entries === undefined || tokens === 0) return
+    const tokens = entries.merge(
+      (block, at) => this.#makeRoom(entries.store, entries.key, block, at, nowMs, true),
+      nowMs,
+    )
+    if (entries.dropped) this.#dropOfKey(entries.store, entries.key, entries.dropped, nowMs)
+    if (tokens === 0) return
     const { store, key, isCredit } = entries
     this.#result.raised += 1
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
@@ -200,14 +201,17 @@ export class CountsMerger {
         if (present.entries.slice(3).some(Boolean)) this.#mergeEntry(store, present, 0, nowMs)
         return
       }
-      const [hi, lo] = [entries[at] as number, entries[at + 1] as number]
+      const hi = entries[at] as number
+      const lo = entries[at + 1] as number
       const isCredit = this.#actors.isCredit(actor)
       if (this.#overlapping?.belongTo(hi, lo, isCredit) === false) this.#mergeOverlapping(nowMs)
       const hasNoMaximum = isCredit || this.#actors.scope(actor).isSummary
       if (!this.#isPlausible(store, block, at, hasNoMaximum, nowMs)) return
-      if (store.table.isFull && store.table.find(hi, lo) === NO_ROW)
+      let key = store.table.find(hi, lo)
+      if (key === NO_ROW) {
         this.#makeRoom(store, NO_ROW, block, at, nowMs)
-      const key = store.ensureKeyIfRoom(hi, lo, actor)
+        key = store.addKey(hi, lo, actor)
+      }
       if (key === NO_ROW) {
         store.eviction.recordLoss(hi, lo, nowMs)
         this.#drop(1)
@@ -230,9 +234,11 @@ export class CountsMerger {
       this.#overlapping.add(actor, block, at)
       return
     }
-    if (store.table.findActorRow(key, actor) === NO_ROW)
+    let row = store.table.findActorRow(key, actor)
+    if (row === NO_ROW) {
       this.#makeRoom(store, key, block, at, nowMs)
-    const row = store.ensureActorRowIfRoom(key, actor)
+      row = addActorRow(store, key, actor)
+    }
     if (row === NO_ROW) {
       this.#dropOfKey(store, key, 1, nowMs)
       return

@@ -31,6 +31,8 @@ export class HeardRefusals {
   /** By `keyId`. */
   #recent = new Map<number, KeyAtLimit>()
   #older = new Map<number, KeyAtLimit>()
+  /** True until this node hears of the first refusal. */
+  isEmpty = true
 
   onGossip(refusedKeys: readonly RefusedKey[], nowMs: number): void {
     for (const { id, limitsId, forMs } of refusedKeys) {
@@ -83,6 +85,7 @@ export class HeardRefusals {
     if (this.#recent.size >= GENERATION_KEYS_MAX)
       [this.#older, this.#recent] = [this.#recent, new Map()]
     this.#recent.set(id, atLimit)
+    this.isEmpty = false
   }
 
   /** The key has tokens. If it should have none, it was reset or refunded. */

@@ -23,7 +23,8 @@ export class FormerLimits {
 
   /** Call it before the key gets the limits of `next`. Returns its table, unless `next` decides it already. */
   record(next: RuleState, key: KeyHash): KeyStore | undefined {
-    const store = next.isDeciding(key) ? undefined : next.tables?.storeOf(key)
+    if (next.tables === undefined || next.isDeciding(key)) return undefined
+    const store = next.tables.storeOf(key)
     if (store !== undefined) this.#add(next, key)
     return store
   }
@@ -41,12 +42,14 @@ export class FormerLimits {
   }
 
   isNear(key: KeyHash, others: number, nowMs: number): boolean {
-    const isNearBy = (name: string) => {
+    const names = this.#names.size > 0 ? this.#names.get(keyId(key)) : undefined
+    if (names === undefined) return false
+    if (names.length > LIMITS_PER_KEY_MAX) return true
+    for (const name of names) {
       const state = this.#limiter.rule(name)
-      return state !== undefined && isNearByCounts(state, key, others, nowMs)
+      if (state !== undefined && isNearByCounts(state, key, others, nowMs)) return true
     }
-    const names = this.#names.get(keyId(key))
-    return names !== undefined && (names.length > LIMITS_PER_KEY_MAX || names.some(isNearBy))
+    return false
   }
 
   /** Peers forget the limits of single keys when they get a new list. */

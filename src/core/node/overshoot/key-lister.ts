@@ -98,16 +98,19 @@ export class KeyLister {
     decision: Decision,
     nowMs: number,
   ): void {
-    const { nearKeys } = this
-    if (decision.type === 'allowed') nearKeys.keepAtMost(key, nowMs + NEAR_AFTER_WAIT_MS)
-    // A mere question may name another tier than the checks of the key do.
-    if (cost === 0 && nearKeys.get(keyId(key)) === 'near') {
-      if (state.tables !== undefined) nearKeys.setPinned(key, true)
-      this.#updateUsedUp(state, state.presentStore(key), key, nowMs)
-      return
-    }
-    nearKeys.setPinned(key, false)
+    const near = this.nearKeys.near(key)
     const store = state.presentStore(key)
+    if (near !== undefined) {
+      if (decision.type === 'allowed')
+        near.keptUntilMs = Math.min(near.keptUntilMs, nowMs + NEAR_AFTER_WAIT_MS)
+      if (cost === 0) {
+        // A mere question may name another tier than the checks of the key do.
+        if (state.tables !== undefined) near.isPinned = true
+        if (store !== undefined) this.#updateUsedUp(state, store, key, nowMs)
+        return
+      }
+      near.isPinned = false
+    }
     if (store !== undefined) this.update(state, store, key, nowMs)
     else if (state.tables?.storeOf(key) !== undefined) this.pin(state, key, nowMs)
     if (decision.type !== 'refused' || decision.reason === 'overloaded') return
@@ -118,16 +121,22 @@ export class KeyLister {
 
   /** Call it after `afterDecision`, for a check that takes tokens. */
   giveWord(state: RuleState, key: KeyHash, { type }: Decision, nowMs: number): void {
-    if (this.nearKeys.get(keyId(key)) !== 'near') return
-    const word = this.wordAbout(state, key, nowMs)
-    if (word === undefined) this.nearKeys.setWord(key, new OwnersWord(state.limitsId))
+    const near = this.nearKeys.near(key)
+    if (near === undefined) return
+    const word = this.wordAbout(state, key, nowMs, near)
+    if (word === undefined) near.word = new OwnersWord(state.limitsId)
     else if (type === 'allowed') word.onAdmission()
   }
 
   /** Undefined unless this node has answered by these limits since the key has come near, and still owns it. */
-  wordAbout({ limitsId }: RuleState, key: KeyHash, nowMs: number): OwnersWord | undefined {
-    const word = this.nearKeys.word(key)
-    if (word?.limitsId !== limitsId || this.isScanDue) return undefined
+  wordAbout(
+    state: RuleState,
+    key: KeyHash,
+    nowMs: number,
+    near = this.nearKeys.near(key),
+  ): OwnersWord | undefined {
+    const word = near?.word
+    if (word === undefined || word.limitsId !== state.limitsId || this.isScanDue) return undefined
     const decidesAlone =
       ownsKey(this.#dependencies.replica, key.hi) && !this.#isAllotted(key, nowMs)
     return decidesAlone ? word : undefined
@@ -135,37 +144,47 @@ export class KeyLister {
 
   keepNear(state: RuleState, key: KeyHash, forMs: number, nowMs: number): void {
     this.#list(state, key, 'near', nowMs)
-    this.nearKeys.keepUntil(key, nowMs + forMs)
+    const near = this.nearKeys.near(key)
+    if (near !== undefined) near.keptUntilMs = nowMs + forMs
   }
 
   /** Call it when the level of a key has changed, which this node decides by `store`. */
   update(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
-    this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
-    this.#updateUsedUp(state, store, key, nowMs)
+    const listing = this.#list(state, key, this.#listingOf(state, store, key, nowMs), nowMs)
+    if (listing === 'near') this.#updateUsedUp(state, store, key, nowMs)
   }
 
-  #updateUsedUp(state: RuleState, store: KeyStore | undefined, key: KeyHash, nowMs: number): void {
-    const [{ nearKeys }, id] = [this, keyId(key)]
-    if (state.isFair && store !== undefined && nearKeys.get(id) === 'near')
-      nearKeys.setUsedUp(id, usedUpOf(state, store, key, nowMs))
+  #updateUsedUp(state: RuleState, store: KeyStore, key: KeyHash, nowMs: number): void {
+    if (state.isFair) this.nearKeys.setUsedUp(keyId(key), usedUpOf(state, store, key, nowMs))
   }
 
   /** The level of a key does not show what Envoys may use of it. */
   #isAllotted(key: KeyHash, nowMs: number): boolean {
-    return this.#dependencies.allotments.ledger.allotmentsOf(key, nowMs).length > 0
+    const { ledger } = this.#dependencies.allotments
+    return ledger.keyCount > 0 && ledger.allotmentsOf(key, nowMs).length > 0
   }
 
   /** The key is near until its next decision, or until it is far from all limits that it may have. */
   pin(state: RuleState, key: KeyHash, nowMs: number): void {
     this.#list(state, key, 'near', nowMs)
-    this.nearKeys.setPinned(key, true)
+    const near = this.nearKeys.near(key)
+    if (near !== undefined) near.isPinned = true
   }
 
-  #list({ rule }: RuleState, key: KeyHash, listing: Listing | undefined, nowMs: number): void {
+  /** Returns the listing that the key has afterwards. */
+  #list(
+    { rule }: RuleState,
+    key: KeyHash,
+    listing: Listing | undefined,
+    nowMs: number,
+  ): Listing | undefined {
     const { replica } = this.#dependencies
-    if (listing === this.nearKeys.get(keyId(key)) || !ownsKey(replica, key.hi)) return
-    if (listing === 'near' && replica.membership.mode.isLarge) this.rumours.add(keyId(key), nowMs)
+    const id = keyId(key)
+    const listed = this.nearKeys.get(id)
+    if (listing === listed || !ownsKey(replica, key.hi)) return listed
+    if (listing === 'near' && replica.membership.mode.isLarge) this.rumours.add(id, nowMs)
     this.nearKeys.set({ key, rule: rule.name }, listing, nowMs)
+    return this.nearKeys.get(id)
   }
 
   /** Returns the present listing if peers compute the right level from it. */
@@ -177,7 +196,9 @@ export class KeyLister {
       busyLevel(state, store, key, this.#hasAllCounts, nowMs) ??
       (this.formerLimits.isNear(key, others, nowMs) ? UNUSED : undefined)
     if (level === undefined) return undefined
-    const [listed, limit, { limitsId }] = [this.nearKeys.get(keyId(key)), shownLimit(state), state]
+    const listed = this.nearKeys.get(keyId(key))
+    const limit = shownLimit(state)
+    const { limitsId } = state
     const isRight =
       typeof listed === 'object' &&
       listed.limitsId === limitsId &&

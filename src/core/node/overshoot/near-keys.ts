@@ -23,15 +23,19 @@ export interface KeyOfRule {
   readonly rule: string
 }
 
-interface ListedKey extends KeyOfRule {
-  readonly listing: Listing
+/** What an owner keeps about a key while it is near. */
+export interface NearKey {
   /** It is not known which limits the key has. So a review judges it by all that it may have. */
   isPinned: boolean
   /** The key stays near until this time, whatever its level is. */
   keptUntilMs: number
-  usedUp: UsedUp | undefined
   /** It ends with the entry, because peers then get new permissions. */
   word: OwnersWord | undefined
+}
+
+interface ListedKey extends KeyOfRule, NearKey {
+  readonly listing: Listing
+  usedUp: UsedUp | undefined
 }
 
 /** Each tick without a scan reviews so many listed keys, and two more for each new one. */
@@ -108,16 +112,10 @@ export class NearKeys {
     this.#options.onChange(id)
   }
 
-  /** For a near key. */
-  setPinned(key: KeyHash, isPinned: boolean): void {
+  /** Undefined unless the key is near. */
+  near(key: KeyHash): NearKey | undefined {
     const listed = this.#keys.get(keyId(key))
-    if (listed?.listing === 'near') listed.isPinned = isPinned
-  }
-
-  /** For a near key. */
-  keepUntil(key: KeyHash, untilMs: number): void {
-    const listed = this.#keys.get(keyId(key))
-    if (listed?.listing === 'near') listed.keptUntilMs = untilMs
+    return listed?.listing === 'near' ? listed : undefined
   }
 
   usedUp(id: number): UsedUp | undefined {
@@ -130,21 +128,6 @@ export class NearKeys {
     if (listed === undefined || listed.usedUp?.untilMs === usedUp?.untilMs) return
     listed.usedUp = usedUp
     this.#options.onChange(id)
-  }
-
-  word(key: KeyHash): OwnersWord | undefined {
-    return this.#keys.get(keyId(key))?.word
-  }
-
-  /** For a near key. */
-  setWord(key: KeyHash, word: OwnersWord | undefined): void {
-    const listed = this.#keys.get(keyId(key))
-    if (listed?.listing === 'near') listed.word = word
-  }
-
-  keepAtMost(key: KeyHash, untilMs: number): void {
-    const listed = this.#keys.get(keyId(key))
-    if (listed !== undefined) listed.keptUntilMs = Math.min(listed.keptUntilMs, untilMs)
   }
 
   /** Brings the entry of an own key up to date. */

@@ -5,11 +5,11 @@ import { currentDecision } from '../../limiter/admission.ts'
 import type { Decision } from '../../limiter/decision.ts'
 import type { KeyHash } from '../../limiter/key-hash.ts'
 import { bookLateAdmission, prepareForReports } from '../../limiter/level/late-report.ts'
+import { ensureKeyToDecide } from '../../limiter/level/take-over.ts'
 import { takeUncounted } from '../../limiter/level/transfer.ts'
 import { IdleTimes, type KeyIdleTimes } from '../../limiter/overshoot/idle-times.ts'
 import { overshootAmong } from '../../limiter/overshoot/overshoot-limits.ts'
 import { UnusedReturns } from '../../limiter/overshoot/unused-returns.ts'
-import { SELF } from '../../limiter/store/actor-table.ts'
 import type { KeyStore } from '../../limiter/store/key-store.ts'
 import { NO_ROW } from '../../limiter/store/key-table.ts'
 import { ruleOfLimitsName } from '../../limiter/tables/limits-name.ts'
@@ -63,14 +63,14 @@ export class OvershootOwner {
     if (!keepsOther && billingDay !== undefined) state.setBillingDay(key, billingDay, true, nowMs)
     const store = keepsOther ? other : state.claim(key, nowMs)
     const use = this.#prepare(state, store, key, cost, nowMs)
-    if (other !== undefined) this.#lister.nearKeys.setWord(key, undefined)
+    const near = this.#lister.nearKeys.near(key)
+    if (near !== undefined && other !== undefined) near.word = undefined
     if (use !== undefined) {
-      const costs = store.limits.map((_, at) => this.#returns.deduct(key, at, cost, admittedMs))
-      const book = () =>
-        bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
-      const word = this.#lister.wordAbout(state, key, nowMs)
-      if (word === undefined) book()
-      else word.aroundReport(store, use.row, book, nowMs)
+      const costs = this.#returns.deduct(key, store.limits.length, cost, admittedMs)
+      const word = near && this.#lister.wordAbout(state, key, nowMs, near)
+      const before = word?.beforeReport(store, use.row, nowMs)
+      bookLateAdmission(store, use.row, { costs, admittedMs }, use.idleTimes, nowMs)
+      if (before !== undefined) word?.afterReport(store, use.row, before, nowMs)
     }
     // Only the next check shows whether the table has room again, or which limits the key has now.
     if (use === undefined) this.#lister.keepNear(state, key, UNCOUNTED_NEAR_MS, nowMs)
@@ -87,7 +87,7 @@ export class OvershootOwner {
     cost: number,
     nowMs: number,
   ): void {
-    if (action !== 'check') this.#lister.nearKeys.word(key)?.onAdjustment(action === 'undo')
+    if (action !== 'check') this.#lister.nearKeys.near(key)?.word?.onAdjustment(action === 'undo')
     // Returned tokens set the time of the bucket, which shows how long it has been empty.
     if ((action === 'refund' || action === 'undo') && state.isDeciding(key))
       this.#prepare(state, state.claim(key, nowMs), key, 0, nowMs)
@@ -138,7 +138,7 @@ export class OvershootOwner {
     cost: number,
     nowMs: number,
   ): { readonly row: number; readonly idleTimes: KeyIdleTimes } | undefined {
-    const row = store.ensureKey(key.hi, key.lo, SELF, nowMs)
+    const row = ensureKeyToDecide(store, key, nowMs)
     if (row === NO_ROW) return undefined
     store.overshoot = overshootAmong(
       overshootLimits,
