@@ -49,21 +49,19 @@ export class KeyQueues {
   /** In the order of their arrival. */
   readonly #places = new Set<Place>()
   readonly #lastByKey = new Map<QueueKey, Place>()
+  /** The number of places. */
+  size = 0
   /** The number of places that have a `check`. */
   routedCount = 0
   /** No place has an earlier deadline. */
   nextDeadlineMs = Number.POSITIVE_INFINITY
-
-  get size(): number {
-    return this.#places.size
-  }
 
   get isFull(): boolean {
     return this.size >= FORWARDS_PENDING_MAX
   }
 
   has(key: QueueKey): boolean {
-    return this.#lastByKey.size > 0 && this.#lastByKey.has(key)
+    return this.size > 0 && this.#lastByKey.has(key)
   }
 
   /** Adds the place at the end of its queue. Returns false if there is no room. */
@@ -72,7 +70,7 @@ export class KeyQueues {
     place.ahead = this.#lastByKey.get(place.key)
     if (place.ahead !== undefined) place.ahead.behind = place
     this.#lastByKey.set(place.key, place)
-    this.#places.add(place)
+    this.size = this.#places.add(place).size
     if (place.check !== undefined) this.routedCount += 1
     return true
   }
@@ -123,6 +121,7 @@ export class KeyQueues {
 
   #unlink(place: Place): void {
     if (!this.#places.delete(place)) return
+    this.size = this.#places.size
     const { key, ahead, behind } = place
     if (ahead !== undefined) ahead.behind = behind
     if (behind !== undefined) behind.ahead = ahead

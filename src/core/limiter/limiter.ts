@@ -86,7 +86,10 @@ export class Limiter {
   #namedRules: ReadonlyMap<string, RuleTables> = new Map()
   /** All key tables by name: that of each rule, and those for keys with individual limits. */
   #tables: ReadonlyMap<string, RuleState> = new Map()
-  #ruleStates: readonly RuleState[] = []
+  /** All rules. Each key table for individual limits is an internal rule. Only the limiter sets both lists. */
+  rules: readonly RuleState[] = []
+  /** Like `rules`, with the tables of former limits. */
+  tables: readonly RuleState[] = []
   /** The tables of former limits. */
   #formerStates: readonly RuleState[] = []
   readonly #removedTables = new RemovedTables()
@@ -110,7 +113,7 @@ export class Limiter {
     for (const rule of rules) this.#rules.set(rule.name, this.#createTables(rule))
     this.#listTables()
     this.deltas = new Deltas(self.node, this.#newWriter, {
-      present: () => this.#ruleStates,
+      present: () => this.rules,
       former: () => this.#formerStates,
       isInternal: (name) => this.#rules.get(name)?.own.rule.isInternal === true,
     })
@@ -155,8 +158,9 @@ export class Limiter {
     this.#mayRequestFlush = true
     const rules = [...this.#rules.values()]
     this.#namedRules = new Map([...this.#rules].filter(([, { own }]) => !own.rule.isMissing))
-    this.#ruleStates = rules.flatMap(({ own, shared }) => [own, ...shared])
+    this.rules = rules.flatMap(({ own, shared }) => [own, ...shared])
     this.#formerStates = rules.flatMap(({ former }) => [...former])
+    this.tables = [...this.rules, ...this.#formerStates]
     this.#tables = new Map(this.tables.map((state) => [state.rule.name, state]))
     this.slots = this.#findStore(SLOTS_RULE.name)
   }
@@ -206,18 +210,8 @@ export class Limiter {
     return unknownRuleRejection(name, known)
   }
 
-  /** All rules. Each key table for individual limits is an internal rule. */
-  get rules(): readonly RuleState[] {
-    return this.#ruleStates
-  }
-
-  /** Like `rules`, with the tables of former limits. */
-  get tables(): readonly RuleState[] {
-    return [...this.#ruleStates, ...this.#formerStates]
-  }
-
   get flushRequested(): boolean {
-    this.#mayRequestFlush &&= this.#ruleStates.some(({ store }) => store.dirtyKeys.flushRequested)
+    this.#mayRequestFlush &&= this.rules.some(({ store }) => store.dirtyKeys.flushRequested)
     return this.#mayRequestFlush
   }
 
@@ -243,7 +237,7 @@ export class Limiter {
     const { levelNumbersMax, rulesMax } = this.#options
     const levels = new Map<NodeId, LevelsWriter>()
     const counts = writeByRecipient<NodeId>(this.#newWriter, nowMs, (writerOf) => {
-      for (const { store } of this.#ruleStates) {
+      for (const { store } of this.rules) {
         const state = this.rule(ruleOfSharedTable(store.tableName) ?? store.tableName)
         for (const [key, owner] of keysToTransfer(store, ownerOf, withLevels, nowMs)) {
           writerOf(owner).addOwnRows(store, key, 0)
@@ -372,7 +366,7 @@ export class Limiter {
 
   /** See `ReplicatedState.digest`. */
   digest(untilMs: number, nowMs: number, blocks?: readonly DigestBlock[]): DigestBlock[] {
-    const states = blocks === undefined ? this.#ruleStates : missingTables(this.#ruleStates, blocks)
+    const states = blocks === undefined ? this.rules : missingTables(this.rules, blocks)
     return states
       .filter(({ store }) => untilMs > nowMs || store.eviction.takeComparison(nowMs))
       .flatMap(({ store }) => runningDigests(store, untilMs, nowMs))
@@ -388,8 +382,8 @@ export class Limiter {
   ): ScanCursor | undefined {
     let { rule, row } = cursor
     let left = rowsMax
-    for (; rule < this.#ruleStates.length; rule++, row = 0) {
-      const { rule: definition, store } = this.#ruleStates[rule] as RuleState
+    for (; rule < this.rules.length; rule++, row = 0) {
+      const { rule: definition, store } = this.rules[rule] as RuleState
       const endRow = Math.min(store.table.highWaterRow, row + left)
       const rows = { rule: definition.name, store, actors: this.actors, fromRow: row, endRow }
       scanRows(rows, digestsOf, isHeld, nowMs)
@@ -486,7 +480,7 @@ export class Limiter {
 
   /** Sweeps one table per call; the tables take turns. `share`: the largest part of a table to read. */
   sweep(rowsMax: number, nowMs: number, reachesAll?: boolean, share = 1): void {
-    const state = this.#ruleStates[this.#sweepCount++ % this.#ruleStates.length]
+    const state = this.rules[this.#sweepCount++ % this.rules.length]
     const rows = Math.ceil(share * (state?.store.table.highWaterRow ?? 0))
     state?.sweep(Math.min(rowsMax, Math.max(SWEEP_ROWS_MIN, rows)), nowMs, reachesAll)
     for (const tables of this.#rules.values()) tables.sweepFormer(rowsMax, nowMs, reachesAll)

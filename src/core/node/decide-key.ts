@@ -104,7 +104,9 @@ function record(
 ): void {
   const { action, cost } = check
   if (action !== 'check') allotments.onAdjustment(state, key, check, nowMs)
-  if (state.isFair)
+  // An admission by the whole limit says nothing about a refusal or a recovery.
+  const isPlain = action === 'check' && decision.type === 'allowed' && share.limit.type !== 'fair'
+  if (state.isFair && !isPlain)
     recordDecision(heardRefusals.gossip, state, key, check, decision, share.limit, nowMs)
   if (!state.hasOvershoot) return
   overshoot.lister.afterDecision(state, key, cost, decision, nowMs)

@@ -48,7 +48,7 @@ export function adoptRefusal(
   raiseEstimates(store, row, nowMs)
 }
 
-/** Call it after each decision, also in a healthy cluster: a split may begin before the key has recovered. */
+/** Records refusals and recoveries, also in a healthy cluster: a split may begin before the key has recovered. */
 export function recordDecision(
   gossip: RefusalGossip,
   state: RuleState,

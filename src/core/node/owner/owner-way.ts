@@ -56,7 +56,7 @@ export class OwnerWay implements Way {
     const { state, key, owner, askedMs: nowMs } = check
     const share = limitShare(replica, state, owner, nowMs)
     const decision = decideKey(this.#node, state, key, check, share, nowMs)
-    recordDecider(check, replica.membership.self.id)
+    if (check.receipt !== undefined) recordDecider(check, replica.membership.self.id)
     const answer = this.#answerBuilder.build(check, decision, decidedBy, nowMs, share)
     if (check.account === undefined) return answer
     return withUsage(answer, state, usageAfter(replica, state, key, check, nowMs))
