@@ -250,9 +250,9 @@ class Libp2pAdapter implements Libp2pTransport {
         topic: options.topic,
         events: {
           onLinkUp: (peer, version) => this.#onLinkUp(peer, version),
-          onFrame: (peer, frame) => this.#notify((listener) => listener.onFrame(peer, frame)),
+          onFrame: (peer, frame) => this.#activeListener?.onFrame(peer, frame),
           onGossipFrame: (peer, frame) => dependencies.gossipOnLinks.onFrame(peer, frame),
-          onOversizedFrame: (peer) => this.#notify((listener) => listener.onOversizedFrame?.(peer)),
+          onOversizedFrame: (peer) => this.#activeListener?.onOversizedFrame?.(peer),
           onLinkDown: (peer, isClosedByPeer) => this.#onLinkDown(peer, isClosedByPeer),
           onConnectionClosed: () => this.#overlay.onChange(),
         },
@@ -314,7 +314,7 @@ class Libp2pAdapter implements Libp2pTransport {
       redialLoop: this.#redialLoop,
       mayDial: (peer) => peer !== self && this.#stopping === undefined && gater.isAllowed(peer),
       onNewPeer: () => this.#overlay.onChange(),
-      onRefused: (peer) => this.#notify((listener) => listener.onConnectionRefused(peer)),
+      onRefused: (peer) => this.#activeListener?.onConnectionRefused(peer),
       onFault,
     })
     this.#multicast = new MulticastDiscovery(options.topic, {
@@ -507,14 +507,14 @@ class Libp2pAdapter implements Libp2pTransport {
 
   #onLinkUp(peer: NodeId, version: number): void {
     this.#dialler.refusedLinks.onLinkUp(peer)
-    this.#notify((listener) => listener.onLinkUp(peer, version))
+    this.#activeListener?.onLinkUp(peer, version)
     this.#knownPeers.onLinkUp(peer)
     this.#overlay.onLinkChange()
   }
 
   #onLinkDown(peer: NodeId, isClosedByPeer: boolean): void {
     this.#overlay.onLinkChange()
-    this.#notify((listener) => listener.onLinkDown(peer, isClosedByPeer))
+    this.#activeListener?.onLinkDown(peer, isClosedByPeer)
     this.#knownPeers.onLinkDown(peer)
     // Dial the peer's own addresses first, because a seed may have the same address.
     this.#seeds.onLinkDown(peer, DIAL_DELAY_MS)
@@ -528,14 +528,14 @@ class Libp2pAdapter implements Libp2pTransport {
     if (this.#gater.blocklist.isBlocked(author, performance.now())) return
     if (message.data.byteLength > FRAME_BYTES_MAX) {
       this.#onFault({ type: 'oversize-frame', peer: author, bytes: message.data.byteLength })
-      this.#notify((listener) => listener.onOversizedFrame?.(author))
+      this.#activeListener?.onOversizedFrame?.(author)
       return
     }
-    this.#notify((listener) => listener.onFrame(author, message.data))
+    this.#activeListener?.onFrame(author, message.data)
   }
 
-  #notify(event: (listener: TransportListener) => void): void {
-    if (this.#listener !== undefined && this.#stopping === undefined) event(this.#listener)
+  get #activeListener(): TransportListener | undefined {
+    return this.#stopping === undefined ? this.#listener : undefined
   }
 }
 

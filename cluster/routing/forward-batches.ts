@@ -16,6 +16,8 @@ export const USAGE_ROOM = 2
 
 /** Checks and decisions for one peer since the last flush. */
 interface Batch {
+  readonly peer: NodeId
+  isOpen: boolean
   checks: ForwardedCheck[]
   /** The distinct rules of `checks`. A frame holds at most `MESSAGE_RULES_MAX`. */
   rules: string[]
@@ -35,7 +37,9 @@ interface Batch {
 export class ForwardBatches {
   readonly #state: ReplicatedState
   readonly #outbox: Outbox
-  #batches = new Map<NodeId, Batch>()
+  readonly #batches = new Map<NodeId, Batch>()
+  /** Those that were used since the last flush. */
+  #open: Batch[] = []
   /** Fingerprint of the ring, sent with each frame. */
   view = 0
 
@@ -58,7 +62,7 @@ export class ForwardBatches {
       checks.length + batch.options >= FRAME_CHECKS_MAX ||
       rules.length >= MESSAGE_RULES_MAX ||
       batch.ruleNamesLength > FRAME_RULE_NAMES_LENGTH_MAX
-    if (isFull) this.#sendChecks(peer, batch, nowMs)
+    if (isFull) this.#sendChecks(batch, nowMs)
   }
 
   addDecision(peer: NodeId, key: DecidedKey, decision: ForwardedDecision, nowMs: number): void {
@@ -67,28 +71,28 @@ export class ForwardBatches {
     // A read of the usage changes nothing, so an operator can watch the counts arrive by gossip.
     if (key.account?.usage !== 'only') batch.decidedKeys.push(key)
     batch.usages += USAGE_ROOM * (decision.usage?.length ?? 0)
-    if (batch.decisions.length + batch.usages >= FRAME_CHECKS_MAX)
-      this.#sendDecisions(peer, batch, nowMs)
+    if (batch.decisions.length + batch.usages >= FRAME_CHECKS_MAX) this.#sendDecisions(batch, nowMs)
   }
 
   /** Sends nothing to this peer. */
   discard(peer: NodeId): void {
     this.#batches.delete(peer)
+    this.#open = this.#open.filter((batch) => batch.peer !== peer)
   }
 
   /** Sends all batches. */
   flush(nowMs: number): void {
-    if (this.#batches.size === 0) return
-    for (const [peer, batch] of this.#batches) {
-      if (batch.checks.length > 0) this.#sendChecks(peer, batch, nowMs)
-      if (batch.decisions.length > 0) this.#sendDecisions(peer, batch, nowMs)
+    if (this.#open.length === 0) return
+    for (const batch of this.#open) {
+      batch.isOpen = false
+      if (batch.checks.length > 0) this.#sendChecks(batch, nowMs)
+      if (batch.decisions.length > 0) this.#sendDecisions(batch, nowMs)
     }
-    // A new map, because clearing the old one costs memory: see `InFlightTable`.
-    this.#batches = new Map()
+    this.#open = []
   }
 
-  #sendChecks(peer: NodeId, batch: Batch, nowMs: number): void {
-    const { checks } = batch
+  #sendChecks(batch: Batch, nowMs: number): void {
+    const { peer, checks } = batch
     const counts = this.#state.countsOf(distinctKeys(checks), { type: 'all', except: peer }, nowMs)
     this.#outbox.send(peer, { type: 'forward', sentMs: nowMs, view: this.view, checks, counts })
     batch.checks = []
@@ -97,8 +101,8 @@ export class ForwardBatches {
     batch.options = 0
   }
 
-  #sendDecisions(peer: NodeId, batch: Batch, nowMs: number): void {
-    const { decisions, decidedKeys } = batch
+  #sendDecisions(batch: Batch, nowMs: number): void {
+    const { peer, decisions, decidedKeys } = batch
     const counts = this.#state.countsOf(distinctKeys(decidedKeys), { type: 'self' }, nowMs)
     this.#outbox.send(peer, { type: 'reply', view: this.view, decisions, counts })
     batch.decisions = []
@@ -110,6 +114,8 @@ export class ForwardBatches {
     let batch = this.#batches.get(peer)
     if (batch === undefined) {
       batch = {
+        peer,
+        isOpen: false,
         checks: [],
         rules: [],
         ruleNamesLength: 0,
@@ -120,6 +126,8 @@ export class ForwardBatches {
       }
       this.#batches.set(peer, batch)
     }
+    if (!batch.isOpen) this.#open.push(batch)
+    batch.isOpen = true
     return batch
   }
 }

@@ -5,17 +5,20 @@ import { Inbox } from './inbox.ts'
 import type { Load } from './load.ts'
 import type { WorkBudget } from './work-budget.ts'
 
-type FrameKinds = ReadonlySet<ReturnType<typeof peekKind>>
+type FrameKind = ReturnType<typeof peekKind>
 
 /** The frames that a check waits for. */
-const AWAITED: FrameKinds = new Set(['forward', 'reply', 'key-fetch'] as const)
+const AWAITED: ReadonlySet<FrameKind> = new Set(['forward', 'reply', 'key-fetch'] as const)
+
 /** These frames move many keys or members, and after a change most peers send them at once. */
-const BULK: FrameKinds = new Set([
-  'repair',
-  'digest',
-  'ownership-transfer',
-  'membership-sync',
-] as const)
+function isBulk(kind: FrameKind): boolean {
+  return (
+    kind === 'repair' ||
+    kind === 'digest' ||
+    kind === 'ownership-transfer' ||
+    kind === 'membership-sync'
+  )
+}
 
 /** How long a step delivers waiting frames. Longer: checks wait for it. */
 const FRAME_STEP_MS = 5
@@ -79,8 +82,9 @@ export class Scheduler {
   }
 
   onFrame(from: NodeId, frame: Uint8Array): void {
-    if (!this.#mayWait(from, frame)) {
-      this.#inbox.flush(from)
+    const isQueued = this.#inbox.bytes > 0 && this.#inbox.has(from)
+    if (!this.#mayWait(from, frame, isQueued)) {
+      if (isQueued) this.#inbox.flush(from)
       this.#host.deliver(from, frame)
       return
     }
@@ -127,11 +131,12 @@ export class Scheduler {
     this.#inbox.discard(peer)
   }
 
-  #mayWait(from: NodeId, frame: Uint8Array): boolean {
-    const { membership } = this.#node
-    if (!membership.mode.isLarge || !membership.isLinked(from)) return false
+  /** `isQueued`: earlier frames of the peer are waiting. */
+  #mayWait(from: NodeId, frame: Uint8Array, isQueued: boolean): boolean {
     const kind = peekKind(frame)
-    return BULK.has(kind) || (this.#inbox.has(from) && !AWAITED.has(kind))
+    if (isQueued ? AWAITED.has(kind) : !isBulk(kind)) return false
+    const { membership } = this.#node
+    return membership.mode.isLarge && membership.isLinked(from)
   }
 
   get #hasWork(): boolean {

@@ -1,4 +1,4 @@
-import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
+import { KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
   type AllotmentMessage,
@@ -11,7 +11,7 @@ import {
   WHOLE_SHARE,
 } from '../regions/allotment-messages.ts'
 import { ALLOTMENT_MS } from '../regions/resource-limits.ts'
-import { encodeCounts } from './counts-codec.ts'
+import { decodeCounts, encodeCounts } from './counts-codec.ts'
 import { type FrameReader, MalformedFrameError } from './frame-reader.ts'
 import { FRAME_ALLOTMENTS_MAX, NODE_ID_BYTES_MAX, RULE_LIMITS_MAX } from './resource-limits.ts'
 
@@ -54,7 +54,6 @@ export function encodeAllotmentMessage(
 export function decodeAllotmentMessage(
   type: AllotmentMessage['type'],
   frame: FrameReader,
-  decodeCounts: (item: FrameReader) => Counts,
 ): AllotmentMessage {
   if (type === 'allotment-transfer')
     return { type, allotments: frame.list(FRAME_ALLOTMENTS_MAX, decodeTransferred) }

@@ -111,13 +111,6 @@ export function decodeDecision(item: FrameReader): ForwardedDecision {
   }
 }
 
-/** Whether the check needs one of the optional fields at the end of a frame. Most need none. */
-export function hasOptions(check: ForwardedCheck): boolean {
-  const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = check
-  const option = requestedLeaseTokens ?? trace ?? modifiers ?? isSettlement ?? validForMs ?? account
-  return (option ?? check.atLimitForMs ?? check.waitedMs) !== undefined
-}
-
 /**
  * The optional fields of a frame with checks, in their order. Each has the index of a check before its values.
  * Modifiers are `maxWaitMs` plus 1, or 0 without it, and 1 for a low priority. For example, `[2, 501, 0]`: the
@@ -127,31 +120,33 @@ const [LEASES, TRACES, MODIFIERS, SETTLEMENTS, EXPIRIES, ACCOUNTS, AT_LIMIT, WAI
   0, 1, 2, 3, 4, 5, 6, 7,
 ] as const
 type Field = unknown[]
-type OptionFields = [Field, Field, Field, Field, Field, Field, Field, Field]
 type Writable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
-/** The optional fields at the end of a frame, up to the last one that is not empty. */
-export function encodeCheckOptions(checks: readonly ForwardedCheck[]): unknown[] {
-  const fields: OptionFields = [[], [], [], [], [], [], [], []]
-  for (let at = 0; at < checks.length; at++) {
-    const { requestedLeaseTokens, trace, modifiers, isSettlement, validForMs, account } = checks[
-      at
-    ] as ForwardedCheck
-    const { atLimitForMs, waitedMs } = checks[at] as ForwardedCheck
-    if (requestedLeaseTokens !== undefined) fields[LEASES].push(at, requestedLeaseTokens)
-    if (trace !== undefined && fields[TRACES].length < FRAME_TRACES_MAX)
-      fields[TRACES].push([at, trace.traceId, trace.spanId])
-    if (modifiers !== undefined)
-      fields[MODIFIERS].push(at, (modifiers.maxWaitMs ?? -1) + 1, +modifiers.isLowPriority)
-    if (isSettlement) fields[SETTLEMENTS].push(at)
-    if (validForMs !== undefined) fields[EXPIRIES].push(at, validForMs)
-    if (account !== undefined)
-      fields[ACCOUNTS].push(at, account.billingDay ?? 0, USAGE_REQUESTS.indexOf(account.usage))
-    if (atLimitForMs !== undefined) fields[AT_LIMIT].push(at, atLimitForMs)
-    if (waitedMs !== undefined) fields[WAITS].push(at, waitedMs)
+const NO_VALUES: Field = []
+
+/** Adds the optional fields at the end of a frame, up to the last one that is not empty. */
+export function encodeCheckOptions(checks: readonly ForwardedCheck[], fields: unknown[]): void {
+  const first = fields.length
+  const valuesOf = (field: number): Field => {
+    while (fields.length <= first + field) fields.push(NO_VALUES)
+    if (fields[first + field] === NO_VALUES) fields[first + field] = []
+    return fields[first + field] as Field
   }
-  while (fields.at(-1)?.length === 0) fields.pop()
-  return fields
+  for (let at = 0; at < checks.length; at++) {
+    const check = checks[at] as ForwardedCheck
+    const { requestedLeaseTokens, trace, modifiers, validForMs, account } = check
+    if (requestedLeaseTokens !== undefined) valuesOf(LEASES).push(at, requestedLeaseTokens)
+    if (trace !== undefined && valuesOf(TRACES).length < FRAME_TRACES_MAX)
+      valuesOf(TRACES).push([at, trace.traceId, trace.spanId])
+    if (modifiers !== undefined)
+      valuesOf(MODIFIERS).push(at, (modifiers.maxWaitMs ?? -1) + 1, +modifiers.isLowPriority)
+    if (check.isSettlement) valuesOf(SETTLEMENTS).push(at)
+    if (validForMs !== undefined) valuesOf(EXPIRIES).push(at, validForMs)
+    if (account !== undefined)
+      valuesOf(ACCOUNTS).push(at, account.billingDay ?? 0, USAGE_REQUESTS.indexOf(account.usage))
+    if (check.atLimitForMs !== undefined) valuesOf(AT_LIMIT).push(at, check.atLimitForMs)
+    if (check.waitedMs !== undefined) valuesOf(WAITS).push(at, check.waitedMs)
+  }
 }
 
 /** Adds the optional fields at the end of the frame to the checks. */
@@ -191,6 +186,11 @@ function encodeLeases(decisions: readonly ForwardedDecision[]): number[] {
     if (lease !== undefined) flat.push(at, lease.tokens, lease.forMs)
   })
   return flat
+}
+
+/** Whether the decision needs one of the optional fields at the end of a reply. Most need none. */
+export function hasOptions({ lease, usage, isDegraded, isInexact }: ForwardedDecision): boolean {
+  return Boolean(lease ?? usage ?? isDegraded ?? isInexact)
 }
 
 /** The optional fields at the end of a reply, up to the last one that is not empty. */

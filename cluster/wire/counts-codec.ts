@@ -81,7 +81,8 @@ function attachRoles(decoded: readonly CountsBlock[]): readonly CountsBlock[] {
 /** Replaces the sender's id in the list of actors. */
 const SENDER_PLACEHOLDER = 0
 
-function decodeActor(item: FrameReader, sender: NodeId | undefined): Actor {
+function decodeActor(item: FrameReader): Actor {
+  const { sender } = item
   const isSender = sender !== undefined && item.skipIf(SENDER_PLACEHOLDER)
   const node = isSender ? sender : (item.string(NODE_ID_BYTES_MAX) as NodeId)
   const actor = internActor(node, item.incarnation())
@@ -89,22 +90,27 @@ function decodeActor(item: FrameReader, sender: NodeId | undefined): Actor {
   return { node: actor.node, incarnation: actor.incarnation, credit: true }
 }
 
-export function decodeCounts(item: FrameReader, sender: NodeId | undefined): Counts {
-  const actors = item.tuples(FRAME_ACTORS_MAX, (actor) => decodeActor(actor, sender))
-  const blocks = item.list(MESSAGE_RULES_MAX, (block) => decodeCountsBlock(block, actors.length))
-  return actors.length === 0 && blocks.length === 0
-    ? NO_COUNTS
-    : { actors, blocks: attachRoles(blocks) }
+export function decodeCounts(item: FrameReader): Counts {
+  const actors = item.tuples(FRAME_ACTORS_MAX, decodeActor)
+  const blocks = item.list(MESSAGE_RULES_MAX, decodeCountsBlock)
+  if (actors.length === 0 && blocks.length === 0) return NO_COUNTS
+  for (const block of blocks) validateEntries(block, actors.length)
+  return { actors, blocks: attachRoles(blocks) }
 }
 
 const ENCODED_NO_COUNTS: readonly unknown[] = [[], []]
 
-/** Validates all entries, so that later code can rely on their structure. */
-function decodeCountsBlock(item: FrameReader, actors: number): CountsBlock {
-  const rule = item.string(RULE_NAME_BYTES_MAX)
-  const sliceMs = item.uints(RULE_LIMITS_MAX)
-  const base = item.uints(RULE_LIMITS_MAX)
-  const entries = item.uint32s(COUNT_NUMBERS_MAX)
+function decodeCountsBlock(item: FrameReader): CountsBlock {
+  return {
+    rule: item.string(RULE_NAME_BYTES_MAX),
+    sliceMs: item.uints(RULE_LIMITS_MAX),
+    base: item.uints(RULE_LIMITS_MAX),
+    entries: item.uint32s(COUNT_NUMBERS_MAX),
+  }
+}
+
+/** Later code relies on their structure. */
+function validateEntries({ sliceMs, base, entries }: CountsBlock, actors: number): void {
   if (sliceMs.length !== base.length || sliceMs.length === 0) throw new MalformedFrameError()
   let at = 0
   while (at < entries.length) {
@@ -115,7 +121,6 @@ function decodeCountsBlock(item: FrameReader, actors: number): CountsBlock {
     }
   }
   if (at !== entries.length) throw new MalformedFrameError()
-  return { rule, sliceMs, base, entries }
 }
 
 /**

@@ -1,4 +1,4 @@
-import { INCARNATION_MAX } from '../../crdt/node-id.ts'
+import { INCARNATION_MAX, type NodeId } from '../../crdt/node-id.ts'
 import { utf8Length } from '../../crdt/utf8.ts'
 
 const PRINTABLE_ASCII = /^[ -~]*$/
@@ -8,14 +8,17 @@ export class MalformedFrameError extends Error {}
 
 /**
  * Reads a decoded MessagePack array field by field without trusting it. Each method states the
- * expected type and maximum size, and throws if the field differs.
+ * expected type and maximum size, and throws if the field differs or is missing. One reader serves
+ * the whole frame: it enters a nested array, and returns to the outer one at its end.
  */
 export class FrameReader {
-  readonly #fields: readonly unknown[]
+  /** The author of the frame, which other nodes may have relayed. */
+  readonly sender: NodeId | undefined
+  #fields: readonly unknown[]
   #index: number
 
-  constructor(fields: unknown, at = 0) {
-    if (!Array.isArray(fields)) throw new MalformedFrameError()
+  constructor(fields: readonly unknown[], at = 0, sender?: NodeId) {
+    this.sender = sender
     this.#fields = fields
     this.#index = at
   }
@@ -26,7 +29,10 @@ export class FrameReader {
 
   /** An integer in `[0, max]`. */
   uint(max: number = Number.MAX_SAFE_INTEGER): number {
-    return asUint(this.#next(), max)
+    const field = this.#fields[this.#index++]
+    if (!Number.isInteger(field) || (field as number) < 0 || (field as number) > max)
+      throw new MalformedFrameError()
+    return field as number
   }
 
   incarnation(): number {
@@ -39,14 +45,14 @@ export class FrameReader {
   }
 
   boolean(): boolean {
-    const field = this.#next()
+    const field = this.#fields[this.#index++]
     if (typeof field !== 'boolean') throw new MalformedFrameError()
     return field
   }
 
   /** A non-empty string of at most `bytesMax` bytes. Decoded UTF-8 contains no lone surrogates. */
   string(bytesMax: number): string {
-    return asString(this.#next(), bytesMax)
+    return asString(this.#fields[this.#index++], bytesMax)
   }
 
   /** A string of at most `bytesMax` bytes, or nil for an empty one. */
@@ -59,37 +65,46 @@ export class FrameReader {
    * the transport.
    */
   bytes(...lengths: readonly number[]): Uint8Array {
-    const field = this.#next()
+    const field = this.#fields[this.#index++]
     if (!(field instanceof Uint8Array) || !lengths.includes(field.length))
       throw new MalformedFrameError()
     return new Uint8Array(field)
   }
 
-  uints(most: number): number[] {
-    return asUints(this.#array(most), Number.MAX_SAFE_INTEGER)
+  /**
+   * Iterates by index: V8 uses three different array kinds for small numbers, large numbers and a mix
+   * of both, and `for...of` over them is slow.
+   */
+  uints(most: number, max: number = Number.MAX_SAFE_INTEGER): number[] {
+    const fields = this.#array(most) as number[]
+    for (let at = 0; at < fields.length; at++) {
+      const field = fields[at] as number
+      if (!Number.isInteger(field) || field < 0 || field > max) throw new MalformedFrameError()
+    }
+    return fields
   }
 
   uint32s(most: number): number[] {
-    return asUints(this.#array(most), 0xffff_ffff)
+    return this.uints(most, 0xffff_ffff)
   }
 
   /** A nested array, which `read` must read to its end. */
   nested<Item>(read: (item: FrameReader) => Item): Item {
-    const item = new FrameReader(this.#next())
-    const value = read(item)
-    item.assertEnd()
+    const inner = this.#array(Number.POSITIVE_INFINITY)
+    const fields = this.#fields
+    const index = this.#index
+    this.#fields = inner
+    this.#index = 0
+    const value = read(this)
+    if (this.#index !== inner.length) throw new MalformedFrameError()
+    this.#fields = fields
+    this.#index = index
     return value
   }
 
   /** A list of arrays, each of which `read` must read to its end. */
   list<Item>(most: number, read: (item: FrameReader) => Item): Item[] {
-    const items: Item[] = []
-    for (const field of this.#array(most)) {
-      const item = new FrameReader(field)
-      items.push(read(item))
-      item.assertEnd()
-    }
-    return items
+    return this.tuples(most, (items) => items.nested(read))
   }
 
   strings(most: number, bytesMax: number): string[] {
@@ -100,13 +115,19 @@ export class FrameReader {
 
   /** A flat array of equal tuples, each read by `read`. */
   tuples<Item>(most: number, read: (item: FrameReader) => Item): Item[] {
-    const field = this.#next()
-    const item = new FrameReader(field)
     const items: Item[] = []
-    while (item.#index < item.#fields.length) {
+    const inner = this.#array(Number.POSITIVE_INFINITY)
+    if (inner.length === 0) return items
+    const fields = this.#fields
+    const index = this.#index
+    this.#fields = inner
+    this.#index = 0
+    while (this.#index < inner.length) {
       if (items.length >= most) throw new MalformedFrameError()
-      items.push(read(item))
+      items.push(read(this))
     }
+    this.#fields = fields
+    this.#index = index
     return items
   }
 
@@ -125,26 +146,19 @@ export class FrameReader {
     return isEmpty
   }
 
-  /** Reads an optional field. Undefined if the fields end here, or if the field is nil. */
-  optional<Value>(read: (item: FrameReader) => Value): Value | undefined {
-    if (this.isAtEnd || this.skipIf(null)) return undefined
-    return read(this)
+  /** Whether an optional field follows. It does not if the fields end here, or if it is nil, which is skipped. */
+  hasField(): boolean {
+    return this.#index < this.#fields.length && !this.skipIf(null)
   }
 
-  /** Throws if there is another field. */
-  assertEnd(): void {
-    if (!this.isAtEnd) throw new MalformedFrameError()
+  optional<Value>(read: (item: FrameReader) => Value): Value | undefined {
+    return this.hasField() ? read(this) : undefined
   }
 
   #array(most: number): readonly unknown[] {
-    const field = this.#next()
+    const field = this.#fields[this.#index++]
     if (!Array.isArray(field) || field.length > most) throw new MalformedFrameError()
     return field
-  }
-
-  #next(): unknown {
-    if (this.#index >= this.#fields.length) throw new MalformedFrameError()
-    return this.#fields[this.#index++]
   }
 }
 
@@ -155,20 +169,5 @@ function asString(field: unknown, bytesMax: number): string {
   // Each frame of counts has dozens of ids, and a pattern reads them faster than a loop.
   const fits = field.length * 3 <= bytesMax || PRINTABLE_ASCII.test(field)
   if (!fits && utf8Length(field) > bytesMax) throw new MalformedFrameError()
-  return field
-}
-
-/**
- * Iterates by index: V8 uses three different array kinds for small numbers, large numbers and a mix
- * of both, and `for...of` over them is slow.
- */
-function asUints(fields: readonly unknown[], max: number): number[] {
-  for (let at = 0; at < fields.length; at++) asUint(fields[at], max)
-  return fields as number[]
-}
-
-function asUint(field: unknown, max: number): number {
-  if (typeof field !== 'number' || !Number.isInteger(field)) throw new MalformedFrameError()
-  if (field < 0 || field > max) throw new MalformedFrameError()
   return field
 }

@@ -1,12 +1,15 @@
 import { Packr, Unpackr } from 'msgpackr'
-import { type Counts, KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
+import { KEY_RULE_BYTES_MAX } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import {
   type ForwardMessage,
+  type GossipMessage,
+  type HeartbeatMessage,
   MEMBER_STATES,
   type MemberRecord,
   type Message,
   type RefusedKey,
+  type ReplyMessage,
 } from '../message.ts'
 import { decodeAbsence, encodeAbsence } from './absence-codec.ts'
 import { decodeAllotmentMessage, encodeAllotmentMessage } from './allotment-codec.ts'
@@ -29,8 +32,8 @@ import { internRecord } from './intern-pool.ts'
 import { decodeOvershootSync, encodeOvershootSync } from './overshoot-codec.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
+  PROTOCOL_VERSION,
   SNAPSHOT_PROTOCOL_VERSION,
-  SUPPORTED_PROTOCOL_VERSIONS,
 } from './protocol-version.ts'
 import { decodeQueryMessage, encodeQueryMessage } from './query-codec.ts'
 import { decodeDigestFrame, decodeRepairFrame, encodeDigestOrRepair } from './repair-codec.ts'
@@ -128,12 +131,20 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
     return { type: 'malformed', reason: 'undecodable' }
   }
   if (!Array.isArray(value)) return { type: 'malformed', reason: 'shape' }
-  const [version] = value
+  const version = value[0]
+  const kind = value[1]
   const isReadable =
-    SUPPORTED_PROTOCOL_VERSIONS.includes(version) || version === SNAPSHOT_PROTOCOL_VERSION
-  if (!isReadable || isUnknownKind(value)) return { type: 'malformed', reason: 'version' }
+    (Number.isInteger(version) &&
+      version >= OLDEST_PROTOCOL_VERSION &&
+      version <= PROTOCOL_VERSION) ||
+    version === SNAPSHOT_PROTOCOL_VERSION
+  if (!isReadable) return { type: 'malformed', reason: 'version' }
+  if (!Number.isSafeInteger(kind) || kind < 0) return { type: 'malformed', reason: 'shape' }
+  const type = MESSAGE_KINDS[kind]
+  // A peer of another release may send other kinds of messages. They do not count as invalid data.
+  if (typeof type !== 'string') return { type: 'malformed', reason: 'version' }
   try {
-    return { type: 'message', message: readMessage(new FrameReader(value, 1), sender) }
+    return { type: 'message', message: decodeFields(type, new FrameReader(value, 2, sender)) }
   } catch (error) {
     if (error instanceof MalformedFrameError) return { type: 'malformed', reason: 'shape' }
     throw error
@@ -150,45 +161,31 @@ export function peekKind(bytes: Uint8Array): MessageKind | 'key-fetch' | undefin
   return kind === 'repair' && bytes[0] === KEY_FETCH_HEAD ? 'key-fetch' : kind
 }
 
-/**
- * A peer of another release may send other kinds of messages. They are ignored, but do not
- * count as invalid data.
- */
-function isUnknownKind([, kind]: readonly unknown[]): boolean {
-  const isNumber = Number.isSafeInteger(kind) && (kind as number) >= 0
-  return isNumber && typeof MESSAGE_KINDS[kind as number] !== 'string'
+function encodeFields(message: Message, sender: NodeId | undefined, version: number): unknown[] {
+  const fields: unknown[] = [version, (MESSAGE_KINDS as readonly unknown[]).indexOf(message.type)]
+  if (message.type === 'forward') encodeForward(message, sender, fields)
+  else if (message.type === 'reply') encodeReply(message, sender, fields)
+  else if (message.type === 'heartbeat') encodeHeartbeat(message, fields)
+  else if (message.type === 'overshoot-sync') encodeOvershootSync(message, fields)
+  else if (message.type === 'gossip') encodeGossip(message, sender, fields)
+  else return encodeRare(message, sender, fields)
+  return fields
 }
 
-function encodeFields(message: Message, sender: NodeId | undefined, version: number): unknown[] {
-  const kind = (MESSAGE_KINDS as readonly unknown[]).indexOf(message.type)
+/** A calm node sends and gets few of these. Apart from them, the code of the others stays small. */
+type RareMessage = Exclude<
+  Message,
+  { type: 'forward' | 'reply' | 'heartbeat' | 'overshoot-sync' | 'gossip' }
+>
+
+function encodeRare(message: RareMessage, sender: NodeId | undefined, head: unknown[]): unknown[] {
   switch (message.type) {
-    case 'gossip': {
-      const { incarnation, sequence, sentMs, view, members, counts } = message
-      const refused = message.refusedKeys?.flatMap(({ id, limitsId, forMs }) => [
-        id,
-        limitsId,
-        forMs,
-      ])
-      const more = refused === undefined ? [] : [RESERVED, refused]
-      const head = [version, kind, incarnation, sequence, sentMs, view]
-      return [...head, members.map(encodeMember), encodeCounts(counts, sender), ...more]
-    }
     case 'membership-sync': {
       const { view, members, absences = [], objection } = message
-      const head = [version, kind, view, members.map(encodeMember)]
-      if (objection === undefined) return withOptionalField(head, absences.map(encodeAbsence))
+      const fields = [...head, view, members.map(encodeMember)]
       const missing = absences.length > 0 ? absences.map(encodeAbsence) : null
-      return [...head, missing, objection.reason, objection.aheadMs ?? null]
-    }
-    case 'forward':
-      return encodeForward(message, sender, version, kind)
-    case 'reply': {
-      const { view, decisions, counts } = message
-      const head = [version, kind, view, encodeDecisions(decisions), encodeCounts(counts, sender)]
-      const isPlain = decisions.every(
-        ({ lease, usage, isDegraded, isInexact }) => !(lease ?? usage ?? isDegraded ?? isInexact),
-      )
-      return isPlain ? head : [...head, ...encodeDecisionOptions(decisions)]
+      if (objection === undefined) return missing === null ? fields : [...fields, missing]
+      return [...fields, missing, objection.reason, objection.aheadMs ?? null]
     }
     case 'digest':
     case 'repair':
@@ -197,94 +194,37 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
     case 'key-request':
     case 'key-sent': {
       const [sharedKind, ...fields] = encodeDigestOrRepair(message, sender)
-      return [version, MESSAGE_KINDS.indexOf(sharedKind), ...fields]
+      return [head[0], MESSAGE_KINDS.indexOf(sharedKind), ...fields]
     }
     case 'ownership-transfer': {
       const levels = message.levels.map(({ rule, meters, entries }) => [rule, meters, entries])
-      return [
-        version,
-        kind,
-        encodeCounts(message.counts, sender),
-        levels,
-        message.members.map(encodeMember),
-      ]
+      const members = message.members.map(encodeMember)
+      return [...head, encodeCounts(message.counts, sender), levels, members]
     }
     case 'settings':
-      return [version, kind, ...encodeDescription(message)]
-    case 'heartbeat': {
-      const { incarnation, sentMs, view, needsSignOfLife, gossipSequence } = message
-      const head = [version, kind, incarnation, sentMs, view, needsSignOfLife, gossipSequence]
-      const { contacts, wallMs } = message
-      if (wallMs !== undefined) return [...head, RESERVED, contacts ?? null, wallMs]
-      return contacts === undefined ? head : [...head, RESERVED, contacts]
-    }
+      return [...head, ...encodeDescription(message)]
     case 'question':
     case 'report':
-      return [version, kind, ...encodeQueryMessage(message)]
+      return [...head, ...encodeQueryMessage(message)]
     case 'allotment-request':
     case 'allotment-grant':
     case 'allotment-transfer':
-      return [version, kind, ...encodeAllotmentMessage(message, sender)]
-    case 'overshoot-sync':
-      return [version, kind, ...encodeOvershootSync(message)]
+      return [...head, ...encodeAllotmentMessage(message, sender)]
     default:
-      return [version, kind, ...encodeEntryMessage(message)]
+      return [...head, ...encodeEntryMessage(message)]
   }
 }
 
-function encodeForward(
-  { sentMs, view, checks, counts }: ForwardMessage,
-  sender: NodeId | undefined,
-  version: number,
-  kind: number,
-): unknown[] {
-  const { rules, flat } = encodeChecks(checks)
-  const head = [version, kind, sentMs, view, rules, flat, encodeCounts(counts, sender)]
-  return checks.some(hasOptions) ? [...head, ...encodeCheckOptions(checks)] : head
+function decodeFields(type: MessageKind, frame: FrameReader): Message {
+  if (type === 'forward') return decodeForward(frame)
+  if (type === 'reply') return decodeReply(frame)
+  if (type === 'heartbeat') return decodeHeartbeat(frame)
+  if (type === 'overshoot-sync') return decodeOvershootSync(frame)
+  return type === 'gossip' ? decodeGossip(frame) : decodeRare(type, frame)
 }
 
-function decodeForward(frame: FrameReader, readCounts: (item: FrameReader) => Counts): Message {
-  const sentMs = frame.uint()
-  const view = frame.uint32()
-  const rules = frame.strings(MESSAGE_RULES_MAX, KEY_RULE_BYTES_MAX)
-  const checks = frame.tuples(FRAME_CHECKS_MAX, (item) => decodeCheck(item, rules))
-  const counts = frame.nested(readCounts)
-  return { type: 'forward', sentMs, view, checks: decodeCheckOptions(frame, checks), counts }
-}
-
-/** Omits an optional field that would be empty. */
-function withOptionalField(fields: unknown[], more: readonly unknown[]): unknown[] {
-  return more.length === 0 ? fields : [...fields, more]
-}
-
-function decodeRefusedKey(item: FrameReader): RefusedKey {
-  return { id: item.uint(), limitsId: item.uint32(), forMs: item.uint() }
-}
-
-function readMessage(frame: FrameReader, sender: NodeId | undefined): Message {
-  const kind = MESSAGE_KINDS[frame.uint(MESSAGE_KINDS.length - 1)] as MessageKind
-  return decodeFields(kind, frame, (item) => decodeCounts(item, sender))
-}
-
-function decodeFields(
-  type: MessageKind,
-  frame: FrameReader,
-  decodeSenderCounts: (item: FrameReader) => Counts,
-): Message {
+function decodeRare(type: Extract<MessageKind, RareMessage['type']>, frame: FrameReader): Message {
   switch (type) {
-    case 'gossip':
-      return {
-        type,
-        incarnation: frame.incarnation(),
-        sequence: frame.uint(),
-        sentMs: frame.uint(),
-        view: frame.uint32(),
-        members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
-        counts: frame.nested(decodeSenderCounts),
-        refusedKeys: afterReservedField(frame).optional((item) =>
-          item.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey),
-        ),
-      }
     case 'membership-sync':
       return {
         type,
@@ -296,55 +236,118 @@ function decodeFields(
           aheadMs: item.optional((field) => field.uint()),
         })),
       }
-    case 'forward':
-      return decodeForward(frame, decodeSenderCounts)
-    case 'reply': {
-      const view = frame.uint32()
-      const decisions = frame.tuples(FRAME_CHECKS_MAX, decodeDecision)
-      const counts = frame.nested(decodeSenderCounts)
-      return { type, view, decisions: decodeDecisionOptions(frame, decisions), counts }
-    }
     case 'digest':
       return decodeDigestFrame(frame)
     case 'repair':
-      return decodeRepairFrame(frame, decodeSenderCounts)
+      return decodeRepairFrame(frame)
     case 'ownership-transfer':
       return {
         type,
-        counts: frame.nested(decodeSenderCounts),
+        counts: frame.nested(decodeCounts),
         levels: frame.list(MESSAGE_RULES_MAX, decodeLevels),
         members: frame.list(1, decodeMember),
       }
     case 'settings':
       return { type, ...decodeDescription(frame) }
-    case 'heartbeat':
-      return {
-        type,
-        incarnation: frame.incarnation(),
-        sentMs: frame.uint(),
-        view: frame.uint32(),
-        needsSignOfLife: frame.boolean(),
-        gossipSequence: frame.uint(),
-        contacts: afterReservedField(frame).optional(decodeContacts),
-        wallMs: frame.optional((field) => field.uint()),
-      }
     case 'question':
     case 'report':
       return decodeQueryMessage(type, frame)
     case 'allotment-request':
     case 'allotment-grant':
     case 'allotment-transfer':
-      return decodeAllotmentMessage(type, frame, decodeSenderCounts)
-    case 'overshoot-sync':
-      return decodeOvershootSync(frame)
+      return decodeAllotmentMessage(type, frame)
     default:
       return decodeEntryMessage(type, frame)
   }
 }
 
+function encodeForward(
+  { sentMs, view, checks, counts }: ForwardMessage,
+  sender: NodeId | undefined,
+  fields: unknown[],
+): void {
+  const { rules, flat } = encodeChecks(checks)
+  fields.push(sentMs, view, rules, flat, encodeCounts(counts, sender))
+  encodeCheckOptions(checks, fields)
+}
+
+function decodeForward(frame: FrameReader): ForwardMessage {
+  const sentMs = frame.uint()
+  const view = frame.uint32()
+  const rules = frame.strings(MESSAGE_RULES_MAX, KEY_RULE_BYTES_MAX)
+  const checks = frame.tuples(FRAME_CHECKS_MAX, (item) => decodeCheck(item, rules))
+  const counts = frame.nested(decodeCounts)
+  return { type: 'forward', sentMs, view, checks: decodeCheckOptions(frame, checks), counts }
+}
+
+function encodeReply(
+  { view, decisions, counts }: ReplyMessage,
+  sender: NodeId | undefined,
+  fields: unknown[],
+): void {
+  fields.push(view, encodeDecisions(decisions), encodeCounts(counts, sender))
+  if (decisions.some(hasOptions)) fields.push(...encodeDecisionOptions(decisions))
+}
+
+function decodeReply(frame: FrameReader): ReplyMessage {
+  const view = frame.uint32()
+  const decisions = frame.tuples(FRAME_CHECKS_MAX, decodeDecision)
+  const counts = frame.nested(decodeCounts)
+  return { type: 'reply', view, decisions: decodeDecisionOptions(frame, decisions), counts }
+}
+
+function encodeHeartbeat(message: HeartbeatMessage, fields: unknown[]): void {
+  const { incarnation, sentMs, view, needsSignOfLife, gossipSequence, contacts, wallMs } = message
+  fields.push(incarnation, sentMs, view, needsSignOfLife, gossipSequence)
+  if ((contacts ?? wallMs) !== undefined) fields.push(RESERVED, contacts ?? null)
+  if (wallMs !== undefined) fields.push(wallMs)
+}
+
+function decodeHeartbeat(frame: FrameReader): HeartbeatMessage {
+  return {
+    type: 'heartbeat',
+    incarnation: frame.incarnation(),
+    sentMs: frame.uint(),
+    view: frame.uint32(),
+    needsSignOfLife: frame.boolean(),
+    gossipSequence: frame.uint(),
+    contacts: afterReservedField(frame).hasField() ? decodeContacts(frame) : undefined,
+    wallMs: frame.hasField() ? frame.uint() : undefined,
+  }
+}
+
+function encodeGossip(message: GossipMessage, sender: NodeId | undefined, fields: unknown[]): void {
+  const { incarnation, sequence, sentMs, view, members, counts, refusedKeys } = message
+  fields.push(incarnation, sequence, sentMs, view)
+  fields.push(members.map(encodeMember), encodeCounts(counts, sender))
+  if (refusedKeys === undefined) return
+  const refused: number[] = []
+  for (const { id, limitsId, forMs } of refusedKeys) refused.push(id, limitsId, forMs)
+  fields.push(RESERVED, refused)
+}
+
+function decodeGossip(frame: FrameReader): GossipMessage {
+  return {
+    type: 'gossip',
+    incarnation: frame.incarnation(),
+    sequence: frame.uint(),
+    sentMs: frame.uint(),
+    view: frame.uint32(),
+    members: frame.list(FRAME_MEMBERS_MAX, decodeMember),
+    counts: frame.nested(decodeCounts),
+    refusedKeys: afterReservedField(frame).hasField()
+      ? frame.tuples(FRAME_REFUSED_KEYS_MAX, decodeRefusedKey)
+      : undefined,
+  }
+}
+
+function decodeRefusedKey(item: FrameReader): RefusedKey {
+  return { id: item.uint(), limitsId: item.uint32(), forMs: item.uint() }
+}
+
 /** Skips the reserved field of gossip and heartbeats, in which release 0.8.0 can report its weights. */
 function afterReservedField(frame: FrameReader): FrameReader {
-  frame.optional((item) => item.nested((report) => [report.uint32(), report.uint32s(8)]))
+  if (frame.hasField()) frame.nested((report) => [report.uint32(), report.uint32s(8)])
   return frame
 }
 

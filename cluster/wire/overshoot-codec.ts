@@ -23,8 +23,8 @@ import {
   PEER_REPORTS_MAX,
 } from './resource-limits.ts'
 
-export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
-  const fields: unknown[] = [
+export function encodeOvershootSync(message: OvershootSyncMessage, fields: unknown[]): void {
+  fields.push(
     message.sentMs,
     message.incarnation,
     message.receiverIncarnation,
@@ -32,30 +32,29 @@ export function encodeOvershootSync(message: OvershootSyncMessage): unknown[] {
     message.epoch,
     message.receiverEpoch,
     OVERSHOOT_STAGES.indexOf(message.stage),
-    encodeReports(message.reports),
+    flat(message.reports, addReport),
     message.completedId,
     message.acknowledgedId,
     message.returnedIds,
     message.isNewList,
     message.nearKeys,
     message.farKeys,
-  ]
+  )
   const { extent, busyKeys = [], rumours = [], histories = [], usedUpKeys = [] } = message
-  if (extent === undefined) return fields
+  if (extent === undefined) return
   fields.push(LIST_EXTENTS.indexOf(extent))
   const { hasSeat, hasMadeRoom = false } = message
   const items = busyKeys.length + rumours.length + histories.length + usedUpKeys.length
-  if (items === 0 && hasSeat === undefined) return fields
-  fields.push(
-    busyKeys.flatMap(({ id, limitsId, used, freeInMs }) => [id, limitsId, used, freeInMs]),
-    rumours.flatMap(({ id, ageMs }) => [id, ageMs]),
-    histories.flatMap(encodeHistory),
-  )
-  if (usedUpKeys.length > 0 || hasSeat !== undefined)
-    fields.push(
-      usedUpKeys.flatMap(({ id, limitsId, limit, forMs }) => [id, limitsId, limit, forMs]),
-    )
+  if (items === 0 && hasSeat === undefined) return
+  fields.push(flat(busyKeys, addBusyKey), flat(rumours, addRumour), flat(histories, addHistory))
+  if (usedUpKeys.length > 0 || hasSeat !== undefined) fields.push(flat(usedUpKeys, addUsedUpKey))
   if (hasSeat !== undefined) fields.push(hasSeat, hasMadeRoom)
+}
+
+/** `flatMap` takes several times as long. */
+function flat<Item>(items: readonly Item[], add: (item: Item, to: unknown[]) => void): unknown[] {
+  const fields: unknown[] = []
+  for (const item of items) add(item, fields)
   return fields
 }
 
@@ -77,12 +76,12 @@ export function decodeOvershootSync(frame: FrameReader): OvershootSyncMessage {
     nearKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
     farKeys: frame.uints(FRAME_NEAR_KEYS_MAX),
     extent: frame.optional(decodeExtent),
-    busyKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey)),
-    rumours: frame.optional((rest) => rest.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour)),
-    histories: frame.optional((rest) => rest.tuples(FRAME_HISTORIES_MAX, decodeHistory)),
-    usedUpKeys: frame.optional((rest) => rest.tuples(FRAME_BUSY_KEYS_MAX, decodeUsedUpKey)),
-    hasSeat: frame.optional((rest) => rest.boolean()),
-    hasMadeRoom: frame.optional((rest) => rest.boolean()),
+    busyKeys: frame.hasField() ? frame.tuples(FRAME_BUSY_KEYS_MAX, decodeBusyKey) : undefined,
+    rumours: frame.hasField() ? frame.tuples(FRAME_NEAR_RUMOURS_MAX, decodeRumour) : undefined,
+    histories: frame.hasField() ? frame.tuples(FRAME_HISTORIES_MAX, decodeHistory) : undefined,
+    usedUpKeys: frame.hasField() ? frame.tuples(FRAME_BUSY_KEYS_MAX, decodeUsedUpKey) : undefined,
+    hasSeat: frame.hasField() ? frame.boolean() : undefined,
+    hasMadeRoom: frame.hasField() ? frame.boolean() : undefined,
   }
 }
 
@@ -90,21 +89,33 @@ function decodeExtent(frame: FrameReader): ListExtent {
   return LIST_EXTENTS[frame.uint(LIST_EXTENTS.length - 1)] as ListExtent
 }
 
+function addBusyKey({ id, limitsId, used, freeInMs }: BusyKey, to: unknown[]): void {
+  to.push(id, limitsId, used, freeInMs)
+}
+
 function decodeBusyKey(item: FrameReader): BusyKey {
   return { id: item.uint(), limitsId: item.uint32(), used: item.uint(), freeInMs: item.uint() }
+}
+
+function addUsedUpKey({ id, limitsId, limit, forMs }: UsedUpKey, to: unknown[]): void {
+  to.push(id, limitsId, limit, forMs)
 }
 
 function decodeUsedUpKey(item: FrameReader): UsedUpKey {
   return { id: item.uint(), limitsId: item.uint32(), limit: item.uint32(), forMs: item.uint() }
 }
 
+function addRumour({ id, ageMs }: NearRumour, to: unknown[]): void {
+  to.push(id, ageMs)
+}
+
 function decodeRumour(item: FrameReader): NearRumour {
   return { id: item.uint(), ageMs: item.uint(TIME_MS_MAX) }
 }
 
-function encodeHistory(history: BucketHistory): unknown[] {
+function addHistory(history: BucketHistory, to: unknown[]): void {
   const { rule, hashHi, hashLo, index, atMs, uncountedMs, pauses } = history
-  return [rule, hashHi, hashLo, index, atMs, uncountedMs, pauses]
+  to.push(rule, hashHi, hashLo, index, atMs, uncountedMs, pauses)
 }
 
 function decodeHistory(item: FrameReader): BucketHistory {
@@ -119,11 +130,9 @@ function decodeHistory(item: FrameReader): BucketHistory {
   }
 }
 
-function encodeReports(reports: readonly AdmissionReport[]): unknown[] {
-  const flat: unknown[] = []
-  for (const { id, rule, hashHi, hashLo, cost, ageMs, billingDay } of reports)
-    flat.push(id, rule, hashHi, hashLo, cost, ageMs, billingDay ?? 0)
-  return flat
+function addReport(report: AdmissionReport, to: unknown[]): void {
+  const { id, rule, hashHi, hashLo, cost, ageMs, billingDay } = report
+  to.push(id, rule, hashHi, hashLo, cost, ageMs, billingDay ?? 0)
 }
 
 function decodeReport(item: FrameReader): AdmissionReport {

@@ -1,8 +1,9 @@
-import { type Counts, KEY_RULE_BYTES_MAX, type KeyRef, NO_COUNTS } from '../../crdt/counts.ts'
+import { KEY_RULE_BYTES_MAX, type KeyRef, NO_COUNTS } from '../../crdt/counts.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { FIRST_HAND_OVER_ID, type HandOverMessage } from '../hand-over/hand-over-message.ts'
 import { type DigestMessage, type RepairMessage, UNSOLICITED_ROUND } from '../message.ts'
 import {
+  decodeCounts,
   decodeDigestBlock,
   decodeRequestedBuckets,
   encodeCounts,
@@ -61,12 +62,9 @@ export function decodeDigestFrame(frame: FrameReader): CarriedMessage {
   return { type: 'hand-over-sent', id: round, extent: flag ? 'part' : 'all' }
 }
 
-export function decodeRepairFrame(
-  frame: FrameReader,
-  readCounts: (item: FrameReader) => Counts,
-): CarriedMessage {
+export function decodeRepairFrame(frame: FrameReader): CarriedMessage {
   const round = frame.uint()
-  const counts = frame.nested(readCounts)
+  const counts = frame.nested(decodeCounts)
   const requestedBuckets = frame.list(MESSAGE_RULES_MAX, decodeRequestedBuckets)
   const isLast = frame.boolean()
   const key = frame.optional((item) => item.nested(decodeKey))

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Logger } from 'pino'
 import type { ClusterEvent } from '../../cluster/event.ts'
 import { maintainLinks } from '../../cluster/membership/member-links.ts'
-import type { Action, TraceContext } from '../../cluster/message.ts'
+import type { Action, Message, TraceContext } from '../../cluster/message.ts'
 import type { OutboundMessage } from '../../cluster/outbox.ts'
 import type { Load } from '../../cluster/scheduler/load.ts'
 import { Scheduler } from '../../cluster/scheduler/scheduler.ts'
@@ -68,7 +68,8 @@ export class Driver implements LimiterBackend {
   readonly core: Node
   readonly ordered: OrderedRequests
   readonly onDefect: OnDefect
-  #book: RuleBook
+  /** The rules in force. Only `changeRules` replaces them. */
+  book: RuleBook
   readonly #carriedUse: CarriedUse
   readonly #clock: Clock
   /** The time while several checks are decided at once. */
@@ -101,7 +102,7 @@ export class Driver implements LimiterBackend {
   constructor(dependencies: DriverDependencies) {
     const { core, book, clock, metrics, log, transport, queries, tracing } = dependencies
     this.core = core
-    this.#book = book
+    this.book = book
     this.#clock = clock
     this.#pendingAnswers = new PendingAnswers(this.name)
     const { onDefect = throwUncaught } = dependencies
@@ -120,7 +121,13 @@ export class Driver implements LimiterBackend {
     const { membership, peerMetadata, load } = core.replica
     this.#scheduler = new Scheduler(core.replica, {
       nowMs: () => this.timeMs(),
-      deliver: this.#contain((from, frame) => this.#deliver(from, frame)),
+      deliver: (from, frame) => {
+        try {
+          this.#deliver(from, frame)
+        } catch (error) {
+          this.onDefect(error)
+        }
+      },
       tick: () => this.#tickTimer.run((dueMs) => this.#tick(dueMs)),
       awaitEndOfTurn: () => void setImmediate(this.#endTurn),
     })
@@ -176,7 +183,13 @@ export class Driver implements LimiterBackend {
       this.flushSoon()
     })
     this.#transport?.attach({
-      onFrame: this.#contain((from, frame) => this.#scheduler.onFrame(from, frame)),
+      onFrame: (from, frame) => {
+        try {
+          this.#scheduler.onFrame(from, frame)
+        } catch (error) {
+          this.onDefect(error)
+        }
+      },
       onOversizedFrame: this.#contain((from) =>
         this.#peerMessages?.onMalformedFrame(from, 'oversize'),
       ),
@@ -243,16 +256,11 @@ export class Driver implements LimiterBackend {
     return this.core.replica.membership.self.name
   }
 
-  /** The rules in force. */
-  get book(): RuleBook {
-    return this.#book
-  }
-
   /** Replaces the rules and keeps the counts; see `Node.changeRules`. */
   changeRules(book: RuleBook): void {
     this.#metrics.checks.catchUp()
-    const previous = this.#book
-    this.#book = book
+    const previous = this.book
+    this.book = book
     this.#carriedUse.changeRules(previous)
     this.#metrics.setRules(book)
     // Stored limits change the rules while the node is put together. Its first events have to wait
@@ -390,17 +398,21 @@ export class Driver implements LimiterBackend {
   #deliver(from: NodeId, frame: Uint8Array): void {
     const message = this.#peerMessages?.decode(from, frame)
     if (message === undefined) return
-    const { peerMetadata } = this.core.replica
-    const hadOtherRules = message.type === 'settings' && peerMetadata.hasOtherRules(from)
+    const { type } = message
     const nowMs = this.timeMs()
-    this.core.receive(from, message, nowMs)
-    if (message.type === 'settings') {
-      for (const listener of this.#descriptionListeners) listener(from)
-      this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
-    }
-    const isAwaited = message.type === 'forward' || message.type === 'reply'
-    if (isAwaited && this.#hasLittleWork(nowMs)) this.#flushEffects()
+    if (type === 'settings') this.#receiveSettings(from, message, nowMs)
+    else this.core.receive(from, message, nowMs)
+    const isAwaited = type === 'forward' || type === 'reply'
+    if (isAwaited && this.#hasLittleWork(nowMs)) this.#flushEffects(nowMs)
     else if (!this.core.replica.canWait(message)) this.flushSoon()
+  }
+
+  #receiveSettings(from: NodeId, message: Message, nowMs: number): void {
+    const { peerMetadata } = this.core.replica
+    const hadOtherRules = peerMetadata.hasOtherRules(from)
+    this.core.receive(from, message, nowMs)
+    for (const listener of this.#descriptionListeners) listener(from)
+    this.#carriedUse.onPeerDescribed(hadOtherRules || peerMetadata.hasOtherRules(from))
   }
 
   /** Returns undefined if `work` throws. */
@@ -408,7 +420,10 @@ export class Driver implements LimiterBackend {
     return this.#contain(work)()
   }
 
-  /** The same function, but it returns undefined in place of an exception. */
+  /**
+   * The same function, but it returns undefined in place of an exception. Frames have a `try` of their own,
+   * because V8 cannot optimise the calls of a wrapper that all functions share.
+   */
   #contain<Inputs extends unknown[], Result>(
     work: (...inputs: Inputs) => Result,
   ): (...inputs: Inputs) => Result | undefined {
@@ -456,8 +471,7 @@ export class Driver implements LimiterBackend {
   readonly #tickCore = this.#contain((nowMs: number) => this.core.tick(nowMs))
 
   /** Carries out all effects since the last flush. */
-  #flushEffects(): void {
-    const nowMs = this.timeMs()
+  #flushEffects(nowMs = this.timeMs()): void {
     const effects = this.core.drain(nowMs)
     for (const outbound of effects.messages) this.#send(outbound, effects.messages.length === 1)
     for (const event of effects.events) this.#onClusterEvent(event)
@@ -481,9 +495,13 @@ export class Driver implements LimiterBackend {
     this.#tickTimer.plan(this.core.replica.nextTickMs(nowMs), nowMs)
   }
 
-  readonly #send = this.#contain((outbound: OutboundMessage, isOnly: boolean) =>
-    this.#peerMessages?.send(outbound, isOnly),
-  )
+  #send(outbound: OutboundMessage, isOnly: boolean): void {
+    try {
+      this.#peerMessages?.send(outbound, isOnly)
+    } catch (error) {
+      this.onDefect(error)
+    }
+  }
 
   readonly #onClusterEvent = this.#contain((event: ClusterEvent) => {
     recordClusterEvent(event, this.#metrics, this.#log, this.#memberLog, this.#tracing)

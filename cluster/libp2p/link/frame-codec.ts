@@ -7,6 +7,7 @@
  */
 
 const FRAME_HEADER_BYTES = 4
+const NO_BYTES = new Uint8Array(0)
 
 /**
  * A length that no frame can have. It has no content and is not reported; it only shows that the
@@ -45,9 +46,11 @@ function plainBytes(bytes: Uint8Array, start: number, length: number): Uint8Arra
 }
 
 export class FrameDecoder {
-  /** The kind of the frame that `decode` has given last. */
+  /** The kind of the frame that `next` has given last. */
   kind: FrameKind = 'message'
   readonly #bytesMax: number
+  #chunk: Uint8Array = NO_BYTES
+  #at = 0
   #header = 0
   /** A frame that is not complete yet. */
   #frame: Uint8Array | undefined
@@ -58,42 +61,49 @@ export class FrameDecoder {
     this.#bytesMax = bytesMax
   }
 
-  /**
-   * The frames that `chunk` completes, in order. They may share its memory. Throws
-   * `OversizeFrameError`; the stream cannot be used afterwards.
-   */
-  *decode(chunk: Uint8Array): Generator<Uint8Array> {
-    const end = chunk.byteLength
-    for (let at = 0; at < end;) {
-      const frame = this.#frame
-      if (frame !== undefined) {
-        const bytes = Math.min(end - at, frame.byteLength - this.#receivedBytes)
-        frame.set(plainBytes(chunk, at, bytes), this.#receivedBytes)
-        at += bytes
-        this.#receivedBytes += bytes
-        if (this.#receivedBytes < frame.byteLength) return
-        this.#frame = undefined
-        this.#receivedBytes = 0
-        yield frame
-        continue
-      }
-      const bytes = this.#readHeader(chunk[at++] as number)
-      if (bytes === undefined) continue
-      if (bytes > end - at) this.#frame = plainBytes(Buffer.allocUnsafe(bytes), 0, bytes)
-      else {
-        at += bytes
-        yield plainBytes(chunk, at - bytes, bytes)
-      }
-    }
+  /** Call it only after `next` has used up the last chunk. */
+  push(chunk: Uint8Array): void {
+    this.#chunk = chunk
+    this.#at = 0
   }
 
-  /** Returns the length of the frame if this byte completes its header. */
-  #readHeader(byte: number): number | undefined {
-    this.#header = (this.#header << 8) | byte
-    if (++this.#receivedBytes < FRAME_HEADER_BYTES) return undefined
+  /**
+   * The next frame that the chunk completes. It may share its memory. Throws
+   * `OversizeFrameError`; the stream cannot be used afterwards.
+   */
+  next(): Uint8Array | undefined {
+    const chunk = this.#chunk
+    while (this.#at < chunk.length) {
+      if (this.#frame !== undefined) return this.#fill(this.#frame)
+      this.#header = (this.#header << 8) | (chunk[this.#at++] as number)
+      if (++this.#receivedBytes < FRAME_HEADER_BYTES) continue
+      this.#receivedBytes = 0
+      if (this.#header >>> 0 === KEEPALIVE_LENGTH) continue
+      const bytes = this.#lengthOf(this.#header >>> 0)
+      if (bytes > chunk.length - this.#at) {
+        this.#frame = plainBytes(Buffer.allocUnsafe(bytes), 0, bytes)
+        continue
+      }
+      this.#at += bytes
+      return plainBytes(chunk, this.#at - bytes, bytes)
+    }
+    this.push(NO_BYTES)
+    return undefined
+  }
+
+  /** Returns the frame if the chunk completes it. */
+  #fill(frame: Uint8Array): Uint8Array | undefined {
+    const bytes = Math.min(this.#chunk.length - this.#at, frame.length - this.#receivedBytes)
+    frame.set(plainBytes(this.#chunk, this.#at, bytes), this.#receivedBytes)
+    this.#at += bytes
+    this.#receivedBytes += bytes
+    if (this.#receivedBytes < frame.length) return undefined
+    this.#frame = undefined
     this.#receivedBytes = 0
-    const header = this.#header >>> 0
-    if (header === KEEPALIVE_LENGTH) return undefined
+    return frame
+  }
+
+  #lengthOf(header: number): number {
     const isGossip = header >= GOSSIP_FLAG && header <= GOSSIP_FLAG + this.#bytesMax
     this.kind = isGossip ? 'gossip' : 'message'
     if (isGossip) return header - GOSSIP_FLAG

@@ -6,7 +6,6 @@ import { Keepalive } from './keepalive.ts'
 import { type OnFrame, type PeerChannel, SendQueueFullError } from './peer-channel.ts'
 import { Witness } from './witness.ts'
 
-const NO_FRAMES: Iterable<Uint8Array> = []
 const RESOLVED = Promise.resolve()
 
 /** A direct socket between two peers that carries only their frames; see `DirectLinks`. */
@@ -22,8 +21,6 @@ export class PeerSocket implements PeerChannel {
   readonly #witness: Witness
   readonly #closed: Promise<void>
   readonly #decoder = new FrameDecoder(FRAME_BYTES_MAX)
-  /** Frames that were read but not delivered yet. */
-  #undeliveredFrames = NO_FRAMES[Symbol.iterator]()
   #onFrame: OnFrame = () => undefined
   #failure: Error | undefined
   #isOpen = true
@@ -68,8 +65,10 @@ export class PeerSocket implements PeerChannel {
     this.#onFrame = onFrame
     this.#socket.on('data', (chunk) => {
       this.keepalive.onReceived()
-      this.#undeliveredFrames = this.#decoder.decode(chunk)
+      this.#decoder.push(chunk)
       this.#deliverFrames()
+      // The stream would otherwise queue a tick for this call after each chunk.
+      this.#socket.read(0)
     })
     await this.#closed
     this.isClosedByPeer = await this.#witness.isClosedByPeer()
@@ -108,10 +107,10 @@ export class PeerSocket implements PeerChannel {
   #deliverFrames(): void {
     try {
       while (this.#isOpen && this.#pauseTimer === undefined) {
-        const { done, value } = this.#undeliveredFrames.next()
-        if (done) return
+        const frame = this.#decoder.next()
+        if (frame === undefined) return
         this.keepalive.onFrame()
-        this.#onFrame(value, this.#decoder.kind)
+        this.#onFrame(frame, this.#decoder.kind)
       }
     } catch (error) {
       this.abort(error as Error)

@@ -90,7 +90,8 @@ export class PeerStream implements PeerChannel {
     try {
       for await (const chunk of this.#stream.source) {
         this.keepalive.onReceived()
-        for (const frame of decoder.decode(chunk.subarray())) {
+        decoder.push(chunk.subarray())
+        for (let frame = decoder.next(); frame !== undefined; frame = decoder.next()) {
           if (!this.#isOpen) return this.#failure
           onFrame(frame, decoder.kind)
           if (this.#pauseMs > 0) await this.#waitForPause()

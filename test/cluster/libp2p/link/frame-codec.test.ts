@@ -8,6 +8,11 @@ import {
 
 const BYTES_MAX = 300
 
+function* decode(decoder: FrameDecoder, chunk: Uint8Array): Generator<Uint8Array> {
+  decoder.push(chunk)
+  for (let frame = decoder.next(); frame !== undefined; frame = decoder.next()) yield frame
+}
+
 describe('frames on a byte stream', () => {
   test('are decoded unchanged, however the bytes are split', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: BYTES_MAX, size: 'max' }))
@@ -19,7 +24,7 @@ describe('frames on a byte stream', () => {
         const received: Uint8Array[] = []
         for (let at = 0; at < bytes.byteLength;) {
           const size = sizes.next().value ?? 1
-          received.push(...decoder.decode(bytes.subarray(at, at + size)))
+          received.push(...decode(decoder, bytes.subarray(at, at + size)))
           at += size
         }
         expect(received).toEqual(sent)
@@ -35,20 +40,20 @@ describe('frames on a byte stream', () => {
     const kinds = ['gossip', 'message', 'gossip'] as const
     const bytes = Buffer.concat(kinds.map((kind) => encodeFrame(new Uint8Array(BYTES_MAX), kind)))
     const decoder = new FrameDecoder(BYTES_MAX)
-    expect(Array.from(decoder.decode(bytes), () => decoder.kind)).toEqual(kinds)
+    expect(Array.from(decode(decoder, bytes), () => decoder.kind)).toEqual(kinds)
     const large = encodeFrame(new Uint8Array(BYTES_MAX + 1), 'gossip')
-    expect(() => [...decoder.decode(large)]).toThrow(OversizeFrameError)
+    expect(() => [...decode(decoder, large)]).toThrow(OversizeFrameError)
   })
 
   test('above the limit are an error as soon as the length is known', () => {
     const decoder = new FrameDecoder(BYTES_MAX)
-    expect([...decoder.decode(Uint8Array.of(0, 0, 1))]).toEqual([])
-    expect(() => [...decoder.decode(Uint8Array.of(0x2d))]).toThrow(OversizeFrameError)
+    expect([...decode(decoder, Uint8Array.of(0, 0, 1))]).toEqual([])
+    expect(() => [...decode(decoder, Uint8Array.of(0x2d))]).toThrow(OversizeFrameError)
   })
 
   test('before an error are still delivered', () => {
     const decoder = new FrameDecoder(BYTES_MAX)
-    const frames = decoder.decode(Uint8Array.of(0, 0, 0, 1, 5, 0xff, 0xff, 0xff, 0xff, 1, 2))
+    const frames = decode(decoder, Uint8Array.of(0, 0, 0, 1, 5, 0xff, 0xff, 0xff, 0xff, 1, 2))
     expect(frames.next().value).toEqual(Uint8Array.of(5))
     expect(() => frames.next()).toThrow('a frame of 4294967295 bytes was announced')
   })
