@@ -66,7 +66,7 @@ export class Placement {
   /** The owner of a key; undefined while the ring is empty. */
   owner(hashHi: number): NodeId | undefined {
     if (this.members.length === 0) return undefined
-    const { ring, memberAt } = this.#placedIndex()
+    const { ring, memberAt } = this.#index ?? this.#createIndex()
     const { owners } = ring
     for (let point = pointIndexAt(ring, hashHi); ; point = (point + 1) % owners.length) {
       const member = memberAt[owners[point] as number]
@@ -79,7 +79,7 @@ export class Placement {
    * successor ... Members in `extra` are listed at their position, but not counted.
    */
   preferenceList(hashHi: number, count: number, extra: readonly NodeId[] = NO_MEMBERS): NodeId[] {
-    const { ring, memberAt } = this.#placedIndex()
+    const { ring, memberAt } = this.#index ?? this.#createIndex()
     const { owners } = ring
     let wanted = Math.min(count, this.members.length)
     const list: NodeId[] = []
@@ -101,15 +101,13 @@ export class Placement {
   /**
    * Computed for the first key, so that a ring that is replaced before any lookup costs nothing.
    */
-  #placedIndex(): PlacedIndex {
-    if (this.#index === undefined) {
-      const ring = ringIndexOf(this.#seats)
-      const memberAt = ring.members.map((): NodeId | undefined => undefined)
-      this.#seats.forEach((seat, at) => {
-        memberAt[ring.numbers.get(seat) as number] = this.#memberOfSeat[at]
-      })
-      this.#index = { ring, memberAt }
-    }
+  #createIndex(): PlacedIndex {
+    const ring = ringIndexOf(this.#seats)
+    const memberAt = ring.members.map((): NodeId | undefined => undefined)
+    this.#seats.forEach((seat, at) => {
+      memberAt[ring.numbers.get(seat) as number] = this.#memberOfSeat[at]
+    })
+    this.#index = { ring, memberAt }
     return this.#index
   }
 }

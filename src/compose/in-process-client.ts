@@ -94,9 +94,7 @@ export interface InProcessDependencies
     'checks' | 'status' | 'metrics' | 'adaptiveLimits' | 'onInternalError'
   > {
   readonly headers: RateLimitHeaders
-  /** The rules in force. `status` has them, too, but each check reads them. */
-  book(): RuleBook
-  isClosed(): boolean
+  readonly runs: { readonly isClosed: boolean }
 }
 
 /** One kind of request, with the steps of its HTTP route. */
@@ -132,7 +130,7 @@ export class InProcessClient extends BaseClient {
 
   /** The middleware finds a wrong name of a rule by it, when the application starts. */
   get book(): RuleBook {
-    return this.#node.book()
+    return this.#node.status.book
   }
 
   noteUntrustedProxy(): void {
@@ -142,7 +140,7 @@ export class InProcessClient extends BaseClient {
   /** Most checks have only a key and the name of a rule. They need no body and no schema. */
   override check(check: Check<Id> | StepsCheck<Id>, options?: CallOptions): Promise<ClientAnswer> {
     const node = this.#node
-    if (options !== undefined || !isPlain(check, node.book()) || node.isClosed())
+    if (options !== undefined || !isPlain(check) || node.runs.isClosed)
       return super.check(check, options)
     const input = { rule: check.rule, key: check.key, timeoutMs: this.#plainContext.timeoutMs }
     let result: RuleCheckResult | Promise<RuleCheckResult>
@@ -366,7 +364,7 @@ export class InProcessClient extends BaseClient {
     route: Route<Outcome, Reply>,
   ): Promise<Result> {
     const { options = NO_OPTIONS } = handling
-    if (this.#node.isClosed()) throw new Error('The node is closed: create another one.')
+    if (this.#node.runs.isClosed) throw new Error('The node is closed: create another one.')
     if (options !== NO_OPTIONS) assertCallOptions(options)
     let result: Promise<Result>
     try {
@@ -416,14 +414,14 @@ export class InProcessClient extends BaseClient {
   }
 }
 
-function isPlain(check: unknown, book: RuleBook): check is { rule: string; key: string } {
+function isPlain(check: unknown): check is { rule: string; key: string } {
   const fields = check as Readonly<Record<string, unknown>> | undefined
   if (fields?.constructor !== Object) return false
   for (const name in fields)
     if (name !== 'rule' && name !== 'key' && fields[name] !== undefined) return false
   const { rule, key } = fields
   const fits = typeof key === 'string' && key.length > 0 && key.length <= SHORT_LENGTH_MAX
-  return fits && book.simpleCost(rule as string) !== undefined
+  return fits && typeof rule === 'string'
 }
 
 function answerOf(result: RuleCheckResult): RuleAnswer {

@@ -10,9 +10,7 @@ type NodeWithBook = WeirNode & { readonly book: RuleBook; noteUntrustedProxy(): 
 export function toWeirNode(runs: NodeRuns, options?: InProcessOptions): NodeWithBook {
   const { protocols } = runs.current
   const { status, listeners, dependencies, headers } = protocols
-  const book = () => protocols.book
-  const isClosed = () => runs.isClosed
-  const client = new InProcessClient({ ...dependencies, headers, book, isClosed }, options)
+  const client = new InProcessClient({ ...dependencies, headers, runs }, options)
   return {
     get name() {
       return status.name
@@ -32,7 +30,7 @@ export function toWeirNode(runs: NodeRuns, options?: InProcessOptions): NodeWith
     get failureCount() {
       return client.failureCount
     },
-    check: (check, options) => client.check(check, options),
+    check: client.check.bind(client),
     slot: (check, options) => client.slot(check, options),
     checkAll: (checks, options) => client.checkAll(checks, options),
     checkKeys: (check, options) => client.checkKeys(check, options),

@@ -86,6 +86,7 @@ export class Driver implements LimiterBackend {
   readonly #upkeepListeners: TickListener[] = []
   readonly #eventListeners: ((event: ClusterEvent) => void)[] = []
   readonly #descriptionListeners: ((peer: NodeId) => void)[] = []
+  readonly #rulesListeners: ((book: RuleBook) => void)[] = []
   readonly #endListeners: (() => void)[] = []
   readonly #pendingAnswers: PendingAnswers
   readonly #flushScheduler = new FlushScheduler(
@@ -170,6 +171,11 @@ export class Driver implements LimiterBackend {
   /** Calls the listener when a peer has described itself, before its next message. */
   onPeerDescribed(listener: (peer: NodeId) => void): void {
     this.#descriptionListeners.push(listener)
+  }
+
+  /** Calls the listener when `book` is replaced. */
+  onRules(listener: (book: RuleBook) => void): void {
+    this.#rulesListeners.push(listener)
   }
 
   /** Starts the ticks, and lets the transport look for other nodes. */
@@ -261,6 +267,7 @@ export class Driver implements LimiterBackend {
     this.#metrics.checks.catchUp()
     const previous = this.book
     this.book = book
+    for (const listener of this.#rulesListeners) listener(book)
     this.#carriedUse.changeRules(previous)
     this.#metrics.setRules(book)
     // Stored limits change the rules while the node is put together. Its first events have to wait

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import type { Adjustment } from '../../core/limiter/check.ts'
 import type { CheckObserver, ObservedCosts } from '../../rules/evaluation/check-observer.ts'
 import {

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import type { Adjustment, Rejection } from '../../core/limiter/check.ts'
 import { validateWait } from '../../core/limiter/check-validation.ts'
 import { blockCounterName } from '../../rules/book/counter-name.ts'
@@ -100,7 +101,8 @@ export class Checks {
   readonly #resets: KeyResets
   readonly #reservations: Reservations
   readonly #waitingRoom: WaitingRoom
-  #lastEvaluator: RuleEvaluator
+  /** For the rules in force. */
+  #evaluator: RuleEvaluator
 
   constructor(dependencies: ChecksDependencies) {
     const { driver, reservationIds, queries, metrics, tracing, shedding, observer } = dependencies
@@ -123,7 +125,10 @@ export class Checks {
       isShed: (input) => this.#isShed(input),
       refund: (check) => this.adjust('refund', check),
     })
-    this.#lastEvaluator = this.#createEvaluator(driver.book)
+    this.#evaluator = this.#createEvaluator(driver.book)
+    driver.onRules((book) => {
+      this.#evaluator = this.#createEvaluator(book)
+    })
   }
 
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
@@ -255,13 +260,6 @@ export class Checks {
   /** Returns the rejection that `check` would return now. Decides and counts nothing. */
   validate(check: CheckInput): Rejection | undefined {
     return this.#evaluator.validate(check)
-  }
-
-  /** The evaluator for the rules in force. */
-  get #evaluator(): RuleEvaluator {
-    const { book } = this.#driver
-    if (this.#lastEvaluator.book !== book) this.#lastEvaluator = this.#createEvaluator(book)
-    return this.#lastEvaluator
   }
 
   #createEvaluator(book: RuleBook): RuleEvaluator {

@@ -95,10 +95,9 @@ export function buildServers({
   })
   const admin = buildAdminServer(dependencies)
   const library = new InProcessClient({
-    book: () => dependencies.status.book,
     ...dependencies,
     headers: new RateLimitHeaders(status, headers),
-    isClosed: () => false,
+    runs: { isClosed: false },
   })
   return {
     dependencies,

@@ -1,3 +1,4 @@
+import type { MemberRecord } from '../../../../cluster/message.ts'
 import { limitFraction } from '../../../../cluster/partition/partition-policy.ts'
 import type { Replica } from '../../../../cluster/replica.ts'
 import { DECISION_INPUTS } from '../../../../cluster/scheduler/tick-schedule.ts'
@@ -77,6 +78,7 @@ export class OvershootWay implements Way {
   readonly #replica: Replica
   readonly #overshoot: Overshoot
   readonly #sync: OvershootSync
+  readonly #self: Pick<MemberRecord, 'id' | 'name'>
   readonly #state: RuleState
   readonly #limit: Limit
   readonly #ruleWithLimits: string
@@ -88,6 +90,7 @@ export class OvershootWay implements Way {
     this.#replica = dependencies.replica
     this.#overshoot = dependencies.overshoot
     this.#sync = dependencies.overshoot.sync
+    this.#self = dependencies.replica.membership.self
     this.#state = state
     this.#limit = shownLimit(state)
     this.#ruleWithLimits = state.nameWithLimits()
@@ -96,12 +99,14 @@ export class OvershootWay implements Way {
 
   answer(check: CountedCheck): Answer | PendingAnswer {
     const { action, state, key, cost, owner, account, askedMs: nowMs } = check
-    const { membership, tickSchedule } = this.#replica
-    if (action !== 'check' || account?.usage === 'only' || owner === membership.self.id)
+    const { version, tickSchedule } = this.#replica
+    if (action !== 'check' || account?.usage === 'only' || owner === this.#self.id)
       return this.#next.answer(check)
     if (check.needsOwner || check.modifiers !== undefined || !state.hasOvershoot)
       return this.#passOn(check, 'request')
-    const terms = this.#termsAt(nowMs)
+    if (this.#terms?.version !== version || nowMs >= this.#terms.untilMs)
+      this.#terms = this.#findTerms(nowMs)
+    const terms = this.#terms
     const peer = this.#sync.peer(owner)
     const decision = this.#decide(check, terms, peer)
     if (typeof decision === 'string' || peer === undefined)
@@ -119,11 +124,11 @@ export class OvershootWay implements Way {
     this.#sync.held.add(admission)
     peer.outgoing.add(admission)
     tickSchedule.onInput(nowMs, DECISION_INPUTS)
-    return toAnswer(state, decision, terms.consistency, peer.name, membership.self.name)
+    return toAnswer(state, decision, terms.consistency, peer.name, this.#self.name)
   }
 
   wouldAdmit(check: Candidate): boolean {
-    const terms = this.#termsAt(check.askedMs)
+    const terms = this.#findTerms(check.askedMs)
     return typeof this.#decide(check, terms, this.#sync.peer(check.owner)) !== 'string'
   }
 
@@ -202,13 +207,6 @@ export class OvershootWay implements Way {
     if (held && (limit.drainPerMs > 0 || nowMs < periodEndMs(limit, day, held.sinceMs)))
       level = levelAfter(limit, level, held.tokens, day, held.sinceMs)
     return levelAfter(limit, level, cost, day, nowMs)
-  }
-
-  #termsAt(nowMs: number): Terms {
-    const terms = this.#terms
-    if (terms?.version === this.#replica.version && nowMs < terms.untilMs) return terms
-    this.#terms = this.#findTerms(nowMs)
-    return this.#terms
   }
 
   #findTerms(nowMs: number): Terms {
