@@ -108,7 +108,7 @@ export const FLEETS: readonly Defect[] = [
     edits: [
       {
         file: 'cluster/scheduler/scheduler.ts',
-        find: 'if (!this.#mayWait(from, frame)) {',
+        find: 'if (!this.#mayWait(from, frame, isQueued)) {',
         replace: 'if (true) {',
       },
       {
