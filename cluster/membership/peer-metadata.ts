@@ -211,7 +211,7 @@ export class PeerMetadataTable {
     this.#entryOf(peer).description = description
     this.revision += 1
     const { release = OLDEST_MEMBER_RELEASE } = description
-    if (isBefore(release, OLDEST_MEMBER_RELEASE)) this.#refuseOldPeer(peer)
+    if (compareReleases(release, OLDEST_MEMBER_RELEASE) < 0) this.#refuseOldPeer(peer)
     else this.#tooOld.delete(peer)
     if (wasReported || !this.placesKeysDifferently(peer) || this.willAgreeWith(description)) return
     this.#outbox.emit({ type: 'peer_incompatible', peer, release: description.release })
@@ -244,12 +244,15 @@ export class PeerMetadataTable {
 
 /** Compares releases. Two builds of one release have an arbitrary order. */
 function isOlder(a: NodeDescription | undefined, b: NodeDescription | undefined): boolean {
-  const orderOf = (node: NodeDescription | undefined) =>
-    `${node?.release ?? ''} ${node?.keyPlacement}`
-  return isBefore(orderOf(a), orderOf(b))
+  const order = compareReleases(a?.release ?? '', b?.release ?? '')
+  const buildOf = (node: NodeDescription | undefined) => `${node?.release} ${node?.keyPlacement}`
+  return order === 0 ? buildOf(a) < buildOf(b) : order < 0
 }
 
-/** Compares numbers by their value: `0.9.0` is before `0.10.0`. */
-function isBefore(a: string, b: string): boolean {
-  return a.localeCompare(b, 'en', { numeric: true }) < 0
+/** `0.9.0` is before `0.10.0`. `localeCompare` could do this, but it loads 3 MB of ICU data. */
+function compareReleases(a: string, b: string): number {
+  const [ofA, ofB] = [a.split('.'), b.split('.')]
+  const numberOf = (part = '') => Number.parseInt(part, 10) || 0
+  const differences = [0, 1, 2].map((at) => numberOf(ofA[at]) - numberOf(ofB[at]))
+  return differences.find((difference) => difference !== 0) ?? 0
 }

@@ -95,6 +95,32 @@ describe('a peer', () => {
     expect(metadata.hasActiveOldPeer).toBe(false)
   })
 
+  it.each([
+    ['0.7.12', true],
+    ['0.8.0', false],
+    ['0.10.0', false],
+    ['1.0.0-rc.1', false],
+  ])('of release %s is too old: %s', (release, isTooOld) => {
+    const metadata = new PeerMetadataTable(own, linked(), new Outbox())
+    metadata.setDescription(n2, { ...own, release })
+    expect(metadata.placesKeysDifferently(n2)).toBe(isTooOld)
+  })
+
+  it.each([
+    ['0.9.0', '0.10.0'],
+    ['0.9.0', '0.9.0'],
+  ])('of release %s starts alone, and not a refused joiner of %s', (first, second) => {
+    const mayStartAlone = (self: typeof own, other: typeof own) => {
+      const metadata = new PeerMetadataTable(self, linked(), new Outbox())
+      metadata.setDescription(n2, other)
+      metadata.setState(n2, 'joining')
+      return metadata.mayStartAlone
+    }
+    const a = { ...own, release: first }
+    const b = { ...own, release: second, keyPlacement: 'bbbb' }
+    expect([mayStartAlone(a, b), mayStartAlone(b, a)]).toEqual([true, false])
+  })
+
   it('that places keys differently is reported once per link', () => {
     const outbox = new Outbox()
     const metadata = new PeerMetadataTable(own, linked(), outbox)
