@@ -201,6 +201,20 @@ describe.each(CLUSTERS)('with %s, held checks that cannot pass at once', (_, cou
     )
   })
 
+  test('that find their queue full learn when the checks in it have passed', async () => {
+    const { cluster, a, job } = await start(count, rule('a', [{ rate: '200/s', burst: 200 }]))
+    await cluster.check({ ...a, cost: 200 })
+    const jobs = [job('first', { ...a, cost: 200 })]
+    await pass(50)
+    for (let number = 1; number < KEY_WAITERS_MAX; number++) jobs.push(job('held', a))
+    const { allowed, retryAfterMs } = await cluster.until(job('refused', a))
+    expect(allowed).toBe(false)
+    // One second for the first check, and 5 ms for each other one.
+    expect(retryAfterMs).toBeGreaterThan(5_800)
+    expect(retryAfterMs).toBeLessThanOrEqual(6_000)
+    await cluster.until(Promise.all(jobs))
+  })
+
   test('are refused when their node closes, without a block', async () => {
     const { cluster, a, job, ends } = await start(count, rule('a', ['1/2s'], { block: '10m' }))
     const jobs = Promise.all(['x', 'y', 'z'].map((name) => job(name, a)))

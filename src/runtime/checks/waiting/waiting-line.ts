@@ -87,12 +87,12 @@ export class WaitingLine {
    * tokens are returned. 0 if it is not known. For example, if the first check gets its token of `2/s` at
    * 10 s, the fifth cannot get one before 12 s.
    */
-  earliestMs(place: Place): number {
+  earliestMs(place: Pick<Place, 'order' | 'cost'>): number {
     if (this.#forecast === undefined || this.#forecast.first !== this.first) return 0
     const { first, readyMs, limit } = this.#forecast
     const { rate, algorithm } = limit
-    let tokens = 0
-    for (const { order, cost } of this.#places) if (order <= place.order) tokens += cost
+    let tokens = place.cost
+    for (const { order, cost } of this.#places) if (order < place.order) tokens += cost
     switch (algorithm?.type ?? 'token-bucket') {
       case 'token-bucket':
       case 'leaky-bucket':

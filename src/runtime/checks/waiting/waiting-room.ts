@@ -217,14 +217,19 @@ export class WaitingRoom {
     waiter: Waiter,
     isHopeless: boolean,
   ): Promise<Verdict | Rejection> {
-    const turnInMs = Math.max(
-      QUICK_POLL_MS,
-      Math.ceil(this.#turnMs(waiter) - this.#driver.timeMs()),
-    )
+    let turnMs = this.#turnMs(waiter)
     const queuedAt = new Set(waiter.places.keys())
     this.#keepPlaces(waiter, [])
     const group = check.prepare(0)
     if ('code' in group) return group
+    // A full queue has one free place soon. If it named that time, all refused callers would ask for each place.
+    for (const { id, cost } of this.#keysOf(group)) {
+      const queue = this.#queues.get(id)
+      if (queue === undefined || queue.length < KEY_WAITERS_MAX) continue
+      turnMs = Math.max(turnMs, queue.earliestMs({ order: waiter.order, cost }))
+      queuedAt.add(id)
+    }
+    const turnInMs = Math.max(QUICK_POLL_MS, Math.ceil(turnMs - this.#driver.timeMs()))
     const queued = group.checks.findIndex((one) => {
       return this.#keysOf({ checks: [one] }).some(({ id }) => queuedAt.has(id))
     })
