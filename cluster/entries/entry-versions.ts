@@ -23,11 +23,14 @@ export class EntryVersions {
   #changes = 0
   /** The last writes that have lost a conflict. */
   readonly #losers: EntryWrite[] = []
+  /** Rises with each write that may be new to the history. */
+  revision = 0
 
   /** `nowMs`: later times are wrong. Default: none is. */
   merge(write: EntryWrite, nowMs = Number.POSITIVE_INFINITY): MergedWrite {
     const merged = this.table.merge(write)
     if (merged.type === 'known') return merged
+    this.revision += 1
     if (merged.type === 'older') {
       if (!this.#replaced.addLate(write, nowMs)) return { type: 'known' }
       if (isConflict(write, merged.current)) this.#addLoser(write)

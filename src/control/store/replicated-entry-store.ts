@@ -75,6 +75,10 @@ export class ReplicatedEntryStore implements EntryStore {
   readonly #waiting = new Set<() => void>()
   #scheduleFlush: () => void = () => undefined
   #whyNoWrites: Parameters<EntryStore['guardWrites']>[0] | undefined
+  /** The last history of all entries. It takes up to 30 ms to collect, and is too large to keep for good. */
+  #latest:
+    | { readonly revision: number; readonly items: WeakRef<readonly HistoryItem[]> }
+    | undefined
 
   constructor(dependencies: ReplicatedEntryStoreDependencies) {
     this.#dependencies = dependencies
@@ -115,7 +119,12 @@ export class ReplicatedEntryStore implements EntryStore {
 
   history(id?: string): readonly HistoryItem[] {
     const { versions } = this.#replication
-    return id === undefined ? versions.latestHistory : versions.historyOf(id)
+    if (id !== undefined) return versions.historyOf(id)
+    const known =
+      this.#latest?.revision === versions.revision ? this.#latest.items.deref() : undefined
+    const items = known ?? versions.latestHistory
+    this.#latest = { revision: versions.revision, items: new WeakRef(items) }
+    return items
   }
 
   isConfirmed(write: EntryWrite): boolean {

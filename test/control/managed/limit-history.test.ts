@@ -28,3 +28,17 @@ test('a node that was added later says since when its history is complete', asyn
   expect(startMs).toBe(Date.parse(oldest?.changed ?? '') + 1)
   expect(historyStart(added.limits)).toBe(startMs)
 })
+
+test('the history of all limits is collected once, and again after a new or a late write', async () => {
+  const [first, second] = [world(), world()]
+  const { store } = second.limits
+  await first.editor.set({ rule: 'api', key: 'acme', limits: [{ rate: '1/m' }] }, BY_OPS)
+  second.node.nowMs += 1_000
+  expect(store.history()).toHaveLength(0)
+  await second.editor.set({ rule: 'api', key: 'acme', limits: [{ rate: '2/m' }] }, BY_OPS)
+  expect(store.history()).toHaveLength(1)
+  expect(store.history()).toBe(store.history())
+  const late = [...first.node.replica.entries.versions.all()]
+  second.node.replica.entries.restore(late, second.node.nowMs)
+  expect(store.history()).toHaveLength(2)
+})
