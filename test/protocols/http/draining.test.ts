@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { Agent, get, type IncomingMessage } from 'node:http'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
@@ -87,20 +87,19 @@ describe('a closing server', () => {
     const { data, node, url } = await openDoor()
     node.remote.add('far')
     const { hostname, port } = new URL(url)
+    const accepted: Socket[] = []
+    data.server.on('connection', (one) => accepted.push(one))
     const keeper = fetchKept(`${url}/v1/gate?rule=per-user&key=far`)
-    // A connection with an incomplete request is not idle and stays open.
+    // A connection with an incomplete request is not idle and stays open, once the server has read from it.
     const socket = connect(Number(port), hostname).setEncoding('utf8')
-    let received = ''
-    socket.on('data', (chunk) => {
-      received += chunk
-    })
+    const response = text(socket)
     socket.write('GET /v1/gate?rule=per-user&key=a HTTP/1.1\r\n')
     await expect.poll(() => node.waiting).toBe(1)
-    await expect.poll(() => connections(data.server)).toBe(2)
+    await expect.poll(() => accepted.filter(({ bytesRead }) => bytesRead > 0).length).toBe(2)
     const closed = closeServer(data)
     await expect.poll(() => data.server.listening).toBe(false)
     socket.write('Host: weir\r\n\r\n')
-    await once(socket, 'close')
+    const received = await response
     expect(received).toMatch(/^HTTP\/1\.1 503 /)
     expect(received).toMatch(/^Retry-After: 1\r$/m)
     expect(received).toMatch(/^Connection: close\r$/m)
@@ -120,9 +119,3 @@ describe('a closing server', () => {
     node.deliver()
   })
 })
-
-function connections(server: { getConnections(done: (e: unknown, n: number) => void): unknown }) {
-  return new Promise((resolve) => {
-    server.getConnections((_error, count) => resolve(count))
-  })
-}
