@@ -82,9 +82,10 @@ export class Heartbeats {
   #sendToSome(nowMs: number): readonly NodeId[] {
     const next = this.#targets.takeNext(nowMs)
     const asked = this.#targets.silentPeers(nowMs, next.length)
-    // A node that has left gets heartbeats only if it asks for them.
+    // A node that has left gets heartbeats only if it asks for them. One answer lists all members.
     const hasLeft = this.#membership.self.state === 'left'
-    if (hasLeft) asked.push(...next.filter((peer) => !this.#contacts.get(peer)?.isInSmallMode))
+    const informant = next.find((peer) => !this.#contacts.get(peer)?.isInSmallMode)
+    if (hasLeft && informant !== undefined) asked.push(informant)
     const receivers = new Set(hasLeft ? [] : next)
     for (const [peer, contact] of this.#contacts) {
       contact.isAnswered = false
