@@ -8,6 +8,7 @@ import type { Outbox } from '../outbox.ts'
 import type { AllotmentHandler } from '../regions/allotment-messages.ts'
 import type { Regions } from '../regions/regions.ts'
 import type { ReplicatedState } from '../replicated-state.ts'
+import { LEVEL_NUMBERS_MAX, MESSAGE_RULES_MAX } from '../wire/resource-limits.ts'
 import type { InFlightCheck } from './in-flight-check.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from './resource-limits.ts'
 
@@ -153,14 +154,13 @@ export class OwnershipTransfer {
     const exported = this.#state.exportKeys(receiverOf, nowMs, !haveReturned)
     for (const peer of linked) {
       const { counts = [], levels = [] } = exported.get(peer) ?? {}
-      const send = (fields: Partial<OwnershipTransferMessage>) =>
-        this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...fields })
-      for (const some of [...finalDeltaFor(peer), ...counts]) send({ counts: some })
-      for (const some of levels) send({ levels: some })
+      const parts = partsOf([...finalDeltaFor(peer), ...counts], levels)
       const isOwnedByPeer = (hashHi: number) => placement.owner(hashHi) === peer
-      for (const message of this.#allotments?.transfer(isOwnedByPeer, nowMs) ?? [])
-        this.#outbox.send(peer, message)
-      send({ members: [self] })
+      const allotments = this.#allotments?.transfer(isOwnedByPeer, nowMs) ?? []
+      // Allotments come after the counts and levels, and before the end.
+      const last = allotments.length === 0 ? parts.pop() : undefined
+      for (const message of [...parts, ...allotments]) this.#outbox.send(peer, message)
+      this.#outbox.send(peer, { ...EMPTY_TRANSFER, ...last, members: [self] })
     }
   }
 
@@ -281,4 +281,25 @@ const EMPTY_TRANSFER: OwnershipTransferMessage = {
   counts: NO_COUNTS,
   levels: [],
   members: [],
+}
+
+/** The messages for these counts and levels. Most transfers of a large cluster are small, and need only one. */
+function partsOf(
+  counts: readonly Counts[],
+  levels: readonly (readonly LevelsBlock[])[],
+): OwnershipTransferMessage[] {
+  const parts = counts.map((some) => ({ ...EMPTY_TRANSFER, counts: some }))
+  for (const some of levels) {
+    const last = parts.at(-1)
+    if (last?.levels.length === 0 && fitOneFrame(last.counts, some)) last.levels = some
+    else parts.push({ ...EMPTY_TRANSFER, levels: some })
+  }
+  return parts
+}
+
+/** Half of what a frame of levels may have. The other half is enough for the actors of the counts. */
+function fitOneFrame(counts: Counts, levels: readonly LevelsBlock[]): boolean {
+  const blocks = [...counts.blocks, ...levels]
+  const numbers = blocks.reduce((sum, { entries }) => sum + entries.length, 0)
+  return blocks.length <= MESSAGE_RULES_MAX / 2 && numbers <= LEVEL_NUMBERS_MAX / 2
 }
