@@ -267,7 +267,6 @@ export class OvershootSync implements OvershootPeers {
     this.#heardRefusals.onList(message, sentMs)
     peer.renewPermission(this.epochs)
     this.#reports.complete(peer, message)
-    if (peer.hasLeft || this.#own.stage === 'left') this.hurry(from)
     for (const id of message.nearKeys)
       if (peer.listings.get(id) === 'near') this.#reports.reportSoon(id)
     for (const { id, ageMs } of message.rumours ?? NO_RUMOURS)
@@ -283,6 +282,9 @@ export class OvershootSync implements OvershootPeers {
       membership.mode.isLarge &&
       tickSchedule.isCalm(nowMs)
     if (!mayWait) this.bookReports(nowMs)
+    const awaitsAnswer =
+      message.reports.length > 0 || message.completedId < peer.incoming.acknowledgedId
+    if (awaitsAnswer && (peer.hasLeft || this.#own.stage === 'left')) this.hurry(from)
   }
 
   /**
@@ -319,7 +321,7 @@ export class OvershootSync implements OvershootPeers {
     const messages: OutboundMessage[] = []
     for (const outbound of others) {
       if (outbound.type === 'send' && this.#isCarrier(outbound.to, outbound.message, nowMs)) {
-        const isRound = outbound.message.type === 'heartbeat'
+        const isRound = outbound.message.type === 'heartbeat' && this.#own.stage !== 'left'
         const rumours = isRound ? this.#lister.rumours.due(nowMs) : NO_RUMOURS
         this.#write(outbound.to, messages, nowMs, rumours)
       }
@@ -330,7 +332,18 @@ export class OvershootSync implements OvershootPeers {
     return messages.length > others.length ? messages : others
   }
 
+  /**
+   * A node that has left admits nothing at once, so it only exchanges reports. Lists, stages and rumours would
+   * cause several messages between all pairs of nodes in a scale-in.
+   */
+  #needsOnlyReports(id: NodeId): boolean {
+    if (this.#peers.get(id)?.hasLeft) return true
+    // The later of two leavers has sent the earlier one no stage.
+    return this.#own.stage === 'left' && this.#replica.membership.record(id)?.state === 'left'
+  }
+
   #isCarrier(to: NodeId, message: Message, nowMs: number): boolean {
+    if (this.#needsOnlyReports(to)) return false
     // A silent peer may be dead. Only reports that it has not got can go to the next owner.
     const peer = this.#peers.get(to)
     if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
@@ -362,6 +375,7 @@ export class OvershootSync implements OvershootPeers {
 
   /** The last news of a node that has left, and the first list for a member, wait for no carrier. */
   #hasUrgentNews(id: NodeId, peer: OvershootPeer, nowMs: number): boolean {
+    if (this.#needsOnlyReports(id)) return peer.outgoing.hasNews
     if (this.#own.stage === 'left') return peer.outgoing.hasNews || peer.hasNewState(this.#own)
     return (
       peer.awaitsFirstList(this.#own, this.hasTotals, nowMs) &&
