@@ -74,12 +74,18 @@ test('a node whose clock is 30 s ahead joins with the time of its cluster', asyn
   await expect.poll(() => node.status().clockErrorMs, PATIENT).toBeGreaterThan(25_000)
 })
 
+/** One more than the limit of the rules. On a busy machine, a restart may end after fewer calls. */
+const CALLS_MIN = 6
+
 /** Calls each function again and again until `isOver`. Returns how often each one has returned true. */
 function countUntil(isOver: () => boolean, calls: readonly (() => Promise<boolean>)[]) {
   return Promise.all(
     calls.map(async (call) => {
       let count = 0
-      for (; !isOver(); await setTimeout(5)) if (await call()) count += 1
+      for (let made = 0; !isOver() || made < CALLS_MIN; made++) {
+        if (await call()) count += 1
+        await setTimeout(5)
+      }
       return count
     }),
   )

@@ -40,7 +40,10 @@ test('an answer that was given at once has its bound, and is no fault', async ()
   const answer = await cluster.check(check)
   const bounded = { decidedBy: 'at_once', consistency: 'bounded', overshootBound: OVERSHOOT }
   expect(answer).toMatchObject({ allowed: true, remaining: 49, ...bounded })
-  const { present } = cluster.node().metrics.checks.recentAnswers
+  const { checks } = cluster.node().metrics
+  // The tick does this before it ends a second.
+  checks.catchUp()
+  const { present } = checks.recentAnswers
   expect(present).toMatchObject({ answers: 1, degraded: 0, partitioned: 0, bounded: 1, atOnce: 1 })
   expect(describeDecisions([answer], false)).toBeUndefined()
   expect(describeDecisions([answer], true)).toMatchObject(bounded)
