@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   IDLE_TICK_MS,
   LARGE_REST_TICK_MS_MAX,
@@ -62,6 +62,58 @@ test.each([
   load.lagMs = lateMs
   planned.plan(150 + lateMs, 50 + lateMs)
   expect(planned.isAsleep).toBe(isAsleep)
+})
+
+describe('an earlier plan beside the first one', () => {
+  const EARLY_MS = 50
+
+  function withEarlyPlan(onTick?: () => void) {
+    const started = timer(onTick)
+    started.timer.plan(REST_TICK_MS, 0)
+    started.timer.plan(EARLY_MS, 0)
+    return started
+  }
+
+  test('ends both plans with its tick, so the next plan is the first one again', () => {
+    const { timer: planned, ticksAfter } = withEarlyPlan(() => planned.plan(200, EARLY_MS))
+    expect(ticksAfter(EARLY_MS - 1)).toBe(0)
+    expect(ticksAfter(1)).toBe(1)
+    expect(vi.getTimerCount()).toBe(1)
+    expect(ticksAfter(200 - EARLY_MS - 1)).toBe(1)
+    expect(ticksAfter(1)).toBe(2)
+  })
+
+  test('gives way to a still earlier one', () => {
+    const { timer: planned, ticksAfter } = withEarlyPlan()
+    planned.plan(TICK_MS, 0)
+    expect(ticksAfter(TICK_MS)).toBe(1)
+    planned.plan(REST_TICK_MS, TICK_MS)
+    expect(ticksAfter(EARLY_MS)).toBe(1)
+  })
+
+  test.each([IDLE_TICK_MS, REST_TICK_MS, REST_TICK_MS + 100])(
+    'is postponed to %i ms, without a tick before',
+    (dueMs) => {
+      const { timer: planned, ticksAfter } = withEarlyPlan()
+      planned.postpone(dueMs, 0)
+      expect(ticksAfter(dueMs - 1)).toBe(0)
+      expect(ticksAfter(1)).toBe(1)
+    },
+  )
+
+  test('leaves the timer of the first plan running, so a return to that plan sets none', () => {
+    const { timer: planned } = withEarlyPlan()
+    const setTimer = vi.spyOn(globalThis, 'setTimeout')
+    planned.postpone(REST_TICK_MS, 0)
+    const timers = setTimer.mock.calls.length
+    setTimer.mockRestore()
+    expect(timers).toBe(0)
+  })
+
+  test('ends with the stop, because its timer would keep the process alive', () => {
+    withEarlyPlan().timer.stop()
+    expect(vi.getTimerCount()).toBe(0)
+  })
 })
 
 test('ticks continue after an error', () => {
