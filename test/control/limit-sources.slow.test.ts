@@ -234,6 +234,7 @@ describe.each(Object.entries(PROTOCOLS))('%s, with the limit of', (_, protocol) 
         observe: (answer, { key = '' }, cost = 1) =>
           topKeys.add(answer.matched?.key ?? key, Number(cost), answer),
       })
+      topKeys.catchUp = () => node.metrics.checks.catchUp()
       const { question } = await questionFor(source, protocol, node)
       await protocol.ask(node, question, 3)
       expect(topKeys.keysOf('r')).toContain(question.key)
