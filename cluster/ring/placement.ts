@@ -82,17 +82,19 @@ export class Placement {
     const { ring, memberAt } = this.#index ?? this.#createIndex()
     const { owners } = ring
     let wanted = Math.min(count, this.members.length)
-    const list: NodeId[] = []
+    // An empty array would grow to 17 items at once.
+    const list = new Array<NodeId>(wanted)
+    let length = 0
     // Searching a short list is faster than allocating a table.
     const isListed = wanted > SHORT_LIST_MAX ? new Uint8Array(memberAt.length) : undefined
     const start = pointIndexAt(ring, hashHi)
-    for (let step = 0; list.length < wanted && step < owners.length; step++) {
+    for (let step = 0; length < wanted && step < owners.length; step++) {
       const seat = owners[(start + step) % owners.length] as number
       const id = memberAt[seat]
       if (id === undefined || isListed?.[seat] === 1) continue
       if (isListed !== undefined) isListed[seat] = 1
       if ((isListed === undefined || this.#capacities !== undefined) && list.includes(id)) continue
-      list.push(id)
+      list[length++] = id
       if (extra.length > 0 && extra.includes(id) && wanted < this.members.length) wanted += 1
     }
     return list
