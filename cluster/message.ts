@@ -307,7 +307,7 @@ export const UNSOLICITED_ROUND = 0
 /**
  * Tells the new owner that the sender has stopped deciding for its keys. Contains what the
  * sender has admitted for the keys, as counts and as bucket levels. Sent in several frames, each
- * with counts or levels. The last frame contains the sender's own member record. A node that has left
+ * with counts, levels or both. The last frame contains the sender's own member record. A node that has left
  * may send further frames afterwards, with levels that it passes on.
  */
 export interface OwnershipTransferMessage {

@@ -154,8 +154,8 @@ export class DigestScan {
       const replicas = this.#replicaSets.replicas(hashHi)
       if (writer !== this.#self && !replicas.includes(this.#self)) return NO_DIGESTS
       let selected = replicas.includes(writer) ? undefined : digests.get(writer)
-      for (const peer of replicas) {
-        const ofPeer = digests.get(peer)
+      for (let at = 0; at < replicas.length; at++) {
+        const ofPeer = digests.get(replicas[at] as NodeId)
         if (ofPeer !== undefined) selected = selected?.concat(ofPeer) ?? ofPeer
       }
       return selected ?? NO_DIGESTS

@@ -38,7 +38,9 @@ export function scanRows(
     for (let row = key; row !== NO_ROW; row = table.next(row)) {
       const actor = table.actor(row)
       if (actor === ELSEWHERE) continue
-      for (const block of digestsOf(table.hi(row), actors.get(actor).node)) {
+      const blocks = digestsOf(table.hi(row), actors.get(actor).node)
+      for (let at = 0; at < blocks.length; at++) {
+        const block = blocks[at] as DigestBlock
         if (block.rule === rule) addToDigest(store, row, actors.tag(actor), block)
       }
     }
