@@ -226,7 +226,9 @@ export class Replica {
     const parts = this.#parts
     const { membership, tickSchedule } = parts
     this.#recordActivity(nowMs)
-    if (this.steadyUntilMs(nowMs) === nowMs) tickSchedule.onChange(nowMs)
+    // A node that drains may be killed before its next upkeep: see `DrainCopies`.
+    if (this.steadyUntilMs(nowMs) === nowMs || this.peerMetadata.own?.isDraining)
+      tickSchedule.onChange(nowMs)
     const isUpkeep = tickSchedule.takeUpkeep(nowMs)
     parts.budget.startTick(nowMs)
     if (isUpkeep) {
