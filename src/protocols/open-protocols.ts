@@ -50,6 +50,8 @@ export class Protocols {
   /** What the servers work with. Callers in this process use it, too. */
   readonly dependencies: ProtocolDependencies
   readonly headers: RateLimitHeaders
+  /** The rules in force. Each answer needs them, and a view takes longer to read. */
+  book: RuleBook
   #parts: RunParts
   readonly #runListeners: (() => void)[] = []
   /** Resolves when the next run has taken over, or is overdue. */
@@ -64,6 +66,7 @@ export class Protocols {
   /** None of the servers listens yet. */
   constructor(parts: RunParts, lasting: LastingParts, options: ListenersOptions) {
     this.#parts = parts
+    this.book = parts.runtime.driver.book
     this.lasting = lasting
     this.checks = this.#viewOfChecks()
     this.status = this.#viewOfStatus()
@@ -75,11 +78,6 @@ export class Protocols {
 
   get parts(): RunParts {
     return this.#parts
-  }
-
-  /** Each answer needs the rules, and a view takes longer to read. */
-  get book(): RuleBook {
-    return this.#parts.runtime.driver.book
   }
 
   get nowMs(): number {
@@ -133,6 +131,11 @@ export class Protocols {
   #watchRun(): void {
     const { recorders, runtime } = this.#parts
     const { driver, status } = runtime
+    const followBook = () => {
+      this.book = this.#parts.runtime.driver.book
+    }
+    followBook()
+    driver.onRules(followBook)
     const { shedding } = this.lasting
     shedding.countIn(recorders.metrics.rejectedRequests)
     shedding.lateCallers.watch({

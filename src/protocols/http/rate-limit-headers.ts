@@ -2,6 +2,7 @@ import { isAscii, type List, serializeList, serializeString } from 'structured-h
 import type { Answer } from '../../core/limiter/check.ts'
 import type { LimitPolicy, Rule } from '../../core/limiter/policy.ts'
 import { regionCounterName, ruleNameOf } from '../../rules/book/counter-name.ts'
+import type { Matched } from '../../rules/book/find-limits.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
 import type { HeaderFamily, RuleDefinition } from '../../rules/definition.ts'
 import { retryAfterSeconds } from '../../rules/evaluation/denial-text.ts'
@@ -85,13 +86,9 @@ export class RateLimitHeaders {
    * - `Retry-After`, in every family: on every denial that ends with time.
    */
   headersFor(answer: HeaderInput): Record<string, string> {
-    const headers: Record<string, string> = {}
-    if (answer.each === undefined) this.#addHeaders(answer, headers)
-    else this.#addCombinedHeaders(answer, answer.each, headers)
-    if (!answer.allowed && answer.missing === undefined) {
-      headers['retry-after'] = `${retryAfterSeconds(answer)}`
-    }
-    return headers
+    const { each } = answer
+    const headers = each ? this.#combinedHeaders(answer, each) : this.#ownHeaders(answer)
+    return answer.allowed ? headers : withRetryAfter(headers, answer)
   }
 
   /** The time from which the waits in the fields count, if the source has a clock. */
@@ -111,33 +108,25 @@ export class RateLimitHeaders {
     return parseCalendarName(algorithm.calendar.name).unit
   }
 
-  #addHeaders(answer: HeaderInput, headers: Record<string, string>): void {
+  #ownHeaders(answer: HeaderInput): Record<string, string> {
     const fields = this.#fieldsFor(answer)
     const prefix = fields?.rateLimitPrefixes[answer.limitIndex]
     const limit = fields?.limits[answer.limitIndex]
     // The rules may have been replaced since the check was sent.
-    if (fields === undefined || prefix === undefined || limit === undefined) return
-    const { draft } = fields
-    if (draft !== undefined) {
-      const windowSeconds = answer.allowed
-        ? secondsUntilMore(answer, limit)
-        : retryAfterSeconds(answer)
-      headers['ratelimit-policy'] = fields.policy
-      const available = clampInteger(answer.remaining)
-      headers.ratelimit = `${prefix}${available};${draft.window}=${clampInteger(windowSeconds)}`
-    }
-    if (fields.hasLegacyHeaders) Object.assign(headers, legacyHeaders(answer))
+    if (fields === undefined || prefix === undefined || limit === undefined) return {}
+    const { draft, policy, hasLegacyHeaders } = fields
+    if (draft === undefined) return hasLegacyHeaders ? legacyHeaders(answer) : {}
+    const seconds = answer.allowed ? secondsUntilMore(answer, limit) : retryAfterSeconds(answer)
+    const ratelimit = `${prefix}${clampInteger(answer.remaining)};${draft.window}=${clampInteger(seconds)}`
+    const headers = { 'ratelimit-policy': policy, ratelimit }
+    return hasLegacyHeaders ? Object.assign(headers, legacyHeaders(answer)) : headers
   }
 
   /**
    * Uses the numbers of the answer's own rule. If that rule has no headers, uses those of the rule
    * with the fewest remaining tokens.
    */
-  #addCombinedHeaders(
-    answer: HeaderInput,
-    each: readonly HeaderInput[],
-    headers: Record<string, string>,
-  ): void {
+  #combinedHeaders(answer: HeaderInput, each: readonly HeaderInput[]): Record<string, string> {
     const visible = each.filter((ruleAnswer) => {
       const fields = this.#fieldsFor(ruleAnswer)
       return fields?.draft !== undefined || fields?.hasLegacyHeaders === true
@@ -146,25 +135,31 @@ export class RateLimitHeaders {
     const ofRule = visible.filter(({ rule }) => rule === answer.rule)
     const own = ofRule.find((step) => hasSameNumbers(step, answer)) ?? ofRule[0]
     const [first, ...others] = visible
-    if (first === undefined) return
+    if (first === undefined) return {}
     const least = others.reduce((a, b) => (b.remaining < a.remaining ? b : a), first)
-    this.#addHeaders(own ?? least, headers)
-    if (headers['ratelimit-policy'] === undefined) return
+    const headers = this.#ownHeaders(own ?? least)
+    if (headers['ratelimit-policy'] === undefined) return headers
     const drafts = visible
       .map((ruleAnswer) => this.#fieldsFor(ruleAnswer))
       .filter((fields) => fields?.draft !== undefined)
     headers['ratelimit-policy'] = [...new Set(drafts.map((fields) => fields?.policy))].join(', ')
+    return headers
   }
 
   /** Undefined if nothing was counted, because a value for the key is missing. */
   #fieldsFor({ rule, matched, missing }: HeaderInput): RuleFields | undefined {
     if (missing !== undefined) return undefined
-    if (this.#book !== this.#source.book) {
-      this.#book = this.#source.book
-      this.#fields = fieldsByCounter(this.#book, this.#family)
-      this.#individualFields.clear()
-    }
-    if (matched === undefined) return this.#fields.get(rule)
+    if (this.#book !== this.#source.book) this.#followBook()
+    return matched === undefined ? this.#fields.get(rule) : this.#fieldsOfMatch(rule, matched)
+  }
+
+  #followBook(): void {
+    this.#book = this.#source.book
+    this.#fields = fieldsByCounter(this.#book, this.#family)
+    this.#individualFields.clear()
+  }
+
+  #fieldsOfMatch(rule: string, matched: Matched): RuleFields | undefined {
     const { counter = '', isBlocked, limits = isBlocked && BLOCKED_LIMITS } = matched
     return limits ? this.#fieldsForLimits(rule, limits) : this.#fields.get(counter)
   }
@@ -180,6 +175,14 @@ export class RateLimitHeaders {
     }
     return fields
   }
+}
+
+function withRetryAfter(
+  headers: Record<string, string>,
+  refusal: HeaderInput,
+): Record<string, string> {
+  if (refusal.missing === undefined) headers['retry-after'] = `${retryAfterSeconds(refusal)}`
+  return headers
 }
 
 function hasSameNumbers(one: HeaderInput, other: HeaderInput): boolean {

@@ -47,7 +47,7 @@ export class CarriedUse {
   readonly #marks = new KeyMarks()
   readonly #rearranged = new Set<string>()
   readonly #running = new Map<string, Promise<boolean>>()
-  #formers = new Map<string, readonly FormerCounter[]>()
+  #formers: ReadonlyMap<string, readonly FormerCounter[]> | undefined
   /** The counters of the node when `#formers` were found. */
   #counters: readonly RuleState[] | undefined
   /** Until this time, gossip may still bring the counts from before a change. */
@@ -229,12 +229,15 @@ export class CarriedUse {
   }
 
   #formersOf(counter: string): readonly FormerCounter[] | undefined {
-    const { core } = this.#host
-    if (this.#counters !== core.limiter.rules) {
-      this.#counters = core.limiter.rules
-      this.#formers = findFormerCounters(core, this.#host.book, this.#idle, this.#rearranged)
-    }
-    return this.#formers.size === 0 ? undefined : this.#formers.get(counter)
+    if (this.#counters !== this.#host.core.limiter.rules) this.#findFormers()
+    return this.#formers?.get(counter)
+  }
+
+  #findFormers(): void {
+    const { core, book } = this.#host
+    this.#counters = core.limiter.rules
+    const formers = findFormerCounters(core, book, this.#idle, this.#rearranged)
+    this.#formers = formers.size > 0 ? formers : undefined
   }
 
   #markOf(target: Target): ReturnType<KeyMarks['get']> {

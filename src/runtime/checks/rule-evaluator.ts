@@ -4,7 +4,7 @@ import { validateAdjustment } from '../../core/limiter/check-validation.ts'
 import type { KnownLimits, Matched } from '../../rules/book/find-limits.ts'
 import type { MissingKey, RuleBook } from '../../rules/book/rule-book.ts'
 import type { LimitSet } from '../../rules/definition.ts'
-import type { BackendResult, LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
+import type { LimiterBackend, Recall } from '../../rules/evaluation/backend.ts'
 import { applyShadowMode } from '../../rules/evaluation/combined-answer.ts'
 import type { ResetCounter } from '../../rules/evaluation/deny-actions.ts'
 import { withFormerKeys } from '../../rules/evaluation/former-keys.ts'
@@ -76,9 +76,8 @@ const BLOCKED_RETRY_MS = 3_600_000
 export class RuleEvaluator {
   readonly book: RuleBook
   readonly verdicts: VerdictMaker
-  readonly #backend: LimiterBackend
-  /** The counters with `regions: lease`. */
-  readonly #leased: ReadonlySet<string>
+  /** For simple requests. */
+  readonly #counters: LimiterBackend
   readonly #validateRequest: RuleEvaluatorDependencies['validate']
   readonly #areRulesDiffering: () => boolean
   readonly #isOutsideCluster: () => boolean
@@ -87,19 +86,23 @@ export class RuleEvaluator {
 
   constructor(dependencies: RuleEvaluatorDependencies) {
     const { book, backend, validate, nodeName, nowMs } = dependencies
-    const counters: LimiterBackend = {
-      check: (request) => this.#askCounter(request),
-      adjust: (action, request, after) => backend.adjust(action, request, after),
-    }
-    this.#leased = new Set(
+    const leased = new Set(
       book.coreRules.flatMap(({ name, regions }) => (regions === 'lease' ? name : [])),
     )
+    const counters: LimiterBackend = {
+      check: (request) => {
+        const isLeased = leased.has(request.rule)
+        if (!isLeased && !request.maxWaitMs) return backend.check(request)
+        return checkUntilFinal(backend, request, isLeased)
+      },
+      adjust: (action, request, after) => backend.adjust(action, request, after),
+    }
     this.book = book
     this.verdicts = new VerdictMaker({
       ...dependencies,
       backend: withFormerKeys({ ...dependencies, backend: counters }),
     })
-    this.#backend = backend
+    this.#counters = leased.size > 0 ? counters : backend
     this.#validateRequest = validate
     this.#areRulesDiffering = dependencies.areRulesDiffering ?? (() => false)
     this.#isOutsideCluster = dependencies.isOutsideCluster ?? (() => false)
@@ -110,7 +113,10 @@ export class RuleEvaluator {
   /** Decides a check without holding it. */
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const simple = this.#simpleRequest(input)
-    if (simple !== undefined) return this.#askCounter(simple)
+    return simple === undefined ? this.#checkGroup(input) : this.#counters.check(simple)
+  }
+
+  #checkGroup(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const group = this.prepare(input)
     if ('code' in group) return group
     if (!this.book.hasCanaries) return this.verdicts.answer(group)
@@ -176,7 +182,8 @@ export class RuleEvaluator {
    */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
     if (!('rule' in input) || isJoint(input)) return undefined
-    if (input.limits !== undefined || input.configured || input.usage) return undefined
+    if (input.limits !== undefined || input.configured || input.usage || input.maxWaitMs)
+      return undefined
     // The counter gets the check itself, in which a program may have any field.
     if ((input as CheckRequest).account !== undefined) return undefined
     const { rule, key, timeoutMs, maxWaitMs, priority } = input
@@ -185,12 +192,6 @@ export class RuleEvaluator {
     if (mayHaveSpellings(key) && this.book.countedKey(rule, key) !== key) return undefined
     if (input.cost !== undefined) return input as CheckRequest
     return { rule, key, cost, timeoutMs, maxWaitMs, priority }
-  }
-
-  #askCounter(request: CheckRequest): BackendResult {
-    const isLeased = this.#leased.size > 0 && this.#leased.has(request.rule)
-    if (!isLeased && !request.maxWaitMs) return this.#backend.check(request)
-    return checkUntilFinal(this.#backend, request, isLeased)
   }
 
   #prepareFacts(

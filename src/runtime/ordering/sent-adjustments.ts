@@ -12,8 +12,8 @@ import { Turn, type TurnHost } from './turn.ts'
 export class SentAdjustments {
   readonly #host: TurnHost
   readonly #keysByAnswer = new Map<Promise<unknown>, Pick<CheckRequest, 'rule' | 'key'>>()
-  /** The ring by which all of them were routed. */
-  #view = 0
+  /** The ring by which all of them were routed. Undefined while none is on its way. */
+  #view: number | undefined
 
   constructor(host: TurnHost) {
     this.#host = host
@@ -24,12 +24,19 @@ export class SentAdjustments {
     this.followRing()
     this.#view = this.#presentView
     this.#keysByAnswer.set(result, { rule, key })
-    void result.then(() => this.#keysByAnswer.delete(result))
+    void result.then(() => {
+      this.#keysByAnswer.delete(result)
+      if (this.#keysByAnswer.size === 0) this.#view = undefined
+    })
   }
 
   /** Call it before a request looks at the queue of its key. */
   followRing(): void {
-    if (this.#keysByAnswer.size === 0 || this.#view === this.#presentView) return
+    if (this.#view !== undefined) this.#lineUpIfMoved()
+  }
+
+  #lineUpIfMoved(): void {
+    if (this.#view === this.#presentView) return
     for (const [answer, key] of this.#keysByAnswer) {
       const turn = new Turn(this.#host, key)
       void answer.then(() => turn.end())

@@ -1,5 +1,6 @@
 /** Maximum time a frame is delayed so that others can be sent with it. */
 const BATCH_DELAY_MS_MAX = 1
+const RESOLVED = Promise.resolve()
 const NEVER = Number.POSITIVE_INFINITY
 
 /**
@@ -31,7 +32,7 @@ export class FlushScheduler {
     if (this.#isScheduled) return
     this.#isScheduled = true
     if (this.#isCalm()) {
-      process.nextTick(this.#flushNow)
+      void RESOLVED.then(this.#flushNow)
       return
     }
     this.#scheduledMs = performance.now()

@@ -81,6 +81,8 @@ export class OvershootWay implements Way {
   readonly #self: Pick<MemberRecord, 'id' | 'name'>
   readonly #state: RuleState
   readonly #limit: Limit
+  /** The decision for one token of an unused bucket, which is the same at any time. */
+  readonly #firstToken: Decision | undefined
   readonly #ruleWithLimits: string
   readonly #next: Way
   #terms: Terms | undefined
@@ -93,6 +95,8 @@ export class OvershootWay implements Way {
     this.#self = dependencies.replica.membership.self
     this.#state = state
     this.#limit = shownLimit(state)
+    if (this.#limit.drainPerMs > 0)
+      this.#firstToken = decisionAt(state, levelAfter(this.#limit, UNUSED, 1, undefined, 0), 0)
     this.#ruleWithLimits = state.nameWithLimits()
     this.#next = next
   }
@@ -176,7 +180,10 @@ export class OvershootWay implements Way {
     const isUnlisted = terms.source === 'list' && listing === undefined
     if (isUnlisted && state.tables && bringsUnlistedUse(state, key, nowMs)) return 'key_limits'
 
-    const decision = decisionAt(state, this.#levelAfter(check, terms.source, listing, held), nowMs)
+    const isFirstToken = isUnlisted && held === undefined && cost === 1
+    const decision =
+      (isFirstToken ? this.#firstToken : undefined) ??
+      decisionAt(state, this.#levelAfter(check, terms.source, listing, held), nowMs)
     const isNear =
       decision.remaining < 0 ||
       (terms.hasAllCounts &&
