@@ -14,6 +14,7 @@ import type {
   MembershipSyncMessage,
   Message,
   OwnershipTransferMessage,
+  RareMessage,
   RepairMessage,
   ReplyMessage,
   SettingsMessage,
@@ -55,21 +56,23 @@ export class MessageHandler {
       parts.refusals.onIncompatiblePeer(record)
       return
     }
+    if (message.type === 'overshoot-sync') {
+      parts.overshoot?.receive(from, message, nowMs)
+      return
+    }
+    if (message.type === 'forward') this.#onForward(from, message, nowMs)
+    else if (message.type === 'reply') this.#onReply(from, message, nowMs)
+    else if (message.type === 'heartbeat') this.#onHeartbeat(from, message, nowMs)
+    else if (message.type === 'gossip') this.#onGossip(from, message, nowMs)
+    else this.#handleRare(from, message, nowMs)
+    parts.overshoot?.onOtherMessage(from, message, nowMs)
+  }
+
+  #handleRare(from: NodeId, message: RareMessage, nowMs: number): void {
+    const parts = this.#parts
     switch (message.type) {
-      case 'gossip':
-        this.#onGossip(from, message, nowMs)
-        break
-      case 'heartbeat':
-        this.#onHeartbeat(from, message, nowMs)
-        break
       case 'membership-sync':
         this.#onMembershipSync(from, message, nowMs)
-        break
-      case 'forward':
-        this.#onForward(from, message, nowMs)
-        break
-      case 'reply':
-        this.#onReply(from, message, nowMs)
         break
       case 'digest':
         parts.antiEntropy.onDigest(from, message, nowMs)
@@ -103,16 +106,12 @@ export class MessageHandler {
       case 'allotment-transfer':
         parts.allotments.receive(from, message, nowMs)
         break
-      case 'overshoot-sync':
-        parts.overshoot?.receive(from, message, nowMs)
-        return
       case 'question':
       case 'report':
         break
       default:
         parts.entries.handle(from, message, nowMs)
     }
-    parts.overshoot?.onOtherMessage(from, message, nowMs)
   }
 
   #onGossip(from: NodeId, gossip: GossipMessage, nowMs: number): void {

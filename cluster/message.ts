@@ -361,3 +361,9 @@ export interface NodeCounters {
 export interface SettingsMessage extends NodeDescription {
   readonly type: 'settings'
 }
+
+/** A calm node sends and gets few of these. Functions handle them apart, so that the code for the others is small. */
+export type RareMessage = Exclude<
+  Message,
+  { type: 'forward' | 'reply' | 'heartbeat' | 'overshoot-sync' | 'gossip' }
+>

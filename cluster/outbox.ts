@@ -58,7 +58,8 @@ export class Outbox {
 
   takeEffects(): Effects {
     if (this.isEmpty) return NO_EFFECTS
-    const effects = { ...NO_EFFECTS }
+    const { messages, completedChecks, events } = NO_EFFECTS
+    const effects = { messages, completedChecks, events }
     if (this.#messages.length > 0) {
       effects.messages = this.#messages
       this.#messages = []

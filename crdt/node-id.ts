@@ -10,6 +10,14 @@
 export type NodeId = string & { readonly nodeId: true }
 
 /**
+ * The same id as a string that V8 compares by its address, as it does with the names of properties. Each
+ * message finds its sender in a dozen maps, and other strings would be compared letter by letter.
+ */
+export function internId(id: string): NodeId {
+  return Object.keys({ __proto__: null, [id]: true })[0] as NodeId
+}
+
+/**
  * One incarnation of one node. `incarnation` is an integer that increases with each start of
  * the node.
  *

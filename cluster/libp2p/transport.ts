@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Message, PrivateKey } from '@libp2p/interface'
-import type { NodeId } from '../../crdt/node-id.ts'
+import { internId, type NodeId } from '../../crdt/node-id.ts'
 import { isFullMesh } from '../membership/cluster-mode.ts'
 import type { NodeStart } from '../node-start.ts'
 import type { Discovery, Transport, TransportListener } from '../transport.ts'
@@ -523,7 +523,7 @@ class Libp2pAdapter implements Libp2pTransport {
   #onBroadcast(message: Message): void {
     // Gossipsub already drops unsigned messages, but its types do not express this.
     if (message.topic !== this.#topic || message.type !== 'signed') return
-    const author = message.from.toString() as NodeId
+    const author = internId(message.from.toString())
     if (author === this.self || !this.#gater.isAllowed(author)) return
     if (this.#gater.blocklist.isBlocked(author, performance.now())) return
     if (message.data.byteLength > FRAME_BYTES_MAX) {

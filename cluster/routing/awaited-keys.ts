@@ -19,6 +19,7 @@ export class AwaitedKeys {
   readonly #fetched = new Set<number>()
   /** Like `#fetching`, but also with the keys whose checks have stopped waiting. */
   readonly #unanswered = new Map<number, NodeId | undefined>()
+  #hasFetched = false
 
   constructor(dependencies: PushDependencies) {
     this.#dependencies = dependencies
@@ -47,6 +48,7 @@ export class AwaitedKeys {
     if (sources === undefined) return false
     this.#fetching.set(hashHi, sources[0])
     this.#unanswered.set(hashHi, sources[0])
+    this.#hasFetched = true
     const request = { type: 'key-request', key: { rule, hashHi, hashLo } } as const
     for (const peer of sources) this.#dependencies.outbox.send(peer, request)
     return true
@@ -68,6 +70,7 @@ export class AwaitedKeys {
   endFetch(hashHi: number): void {
     this.#fetching.delete(hashHi)
     this.#fetched.add(hashHi)
+    this.#hasFetched = true
   }
 
   /** Whether all replicas of a key can be leaving. If not, it forgets the former fetches. */
@@ -75,8 +78,11 @@ export class AwaitedKeys {
     const { membership, replicaSets } = this.#dependencies
     const areMany = membership.leavingPeers().length >= replicaSets.replicationFactor
     if (areMany && membership.mode.wasPartialSince(0)) return true
-    if (this.#fetched.size > 0) this.#fetched.clear()
-    if (this.#unanswered.size > 0) this.#unanswered.clear()
+    if (this.#hasFetched) {
+      this.#hasFetched = false
+      this.#fetched.clear()
+      this.#unanswered.clear()
+    }
     return false
   }
 

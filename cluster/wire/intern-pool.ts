@@ -1,4 +1,4 @@
-import type { Actor, NodeId } from '../../crdt/node-id.ts'
+import { type Actor, internId, type NodeId } from '../../crdt/node-id.ts'
 import type { MemberRecord } from '../message.ts'
 import { MEMBERS_MAX } from './resource-limits.ts'
 
@@ -17,7 +17,7 @@ const actors = new Map<NodeId, Actor>()
 export function internRecord(record: MemberRecord): MemberRecord {
   const known = records.get(record.id)
   if (known !== undefined && isSameRecord(known, record)) return known
-  const fresh = known === undefined ? record : { ...record, id: known.id }
+  const fresh = { ...record, id: internId(record.id) }
   addToPool(records, fresh.id, fresh)
   return fresh
 }
@@ -26,7 +26,7 @@ export function internRecord(record: MemberRecord): MemberRecord {
 export function internActor(node: NodeId, incarnation: number): Actor {
   const known = actors.get(node)
   if (known?.incarnation === incarnation) return known
-  const fresh = { node: known?.node ?? records.get(node)?.id ?? node, incarnation }
+  const fresh = { node: internId(node), incarnation }
   addToPool(actors, fresh.node, fresh)
   return fresh
 }

@@ -8,6 +8,7 @@ import {
   MEMBER_STATES,
   type MemberRecord,
   type Message,
+  type RareMessage,
   type RefusedKey,
   type ReplyMessage,
 } from '../message.ts'
@@ -171,12 +172,6 @@ function encodeFields(message: Message, sender: NodeId | undefined, version: num
   else return encodeRare(message, sender, fields)
   return fields
 }
-
-/** A calm node sends and gets few of these. Apart from them, the code of the others stays small. */
-type RareMessage = Exclude<
-  Message,
-  { type: 'forward' | 'reply' | 'heartbeat' | 'overshoot-sync' | 'gossip' }
->
 
 function encodeRare(message: RareMessage, sender: NodeId | undefined, head: unknown[]): unknown[] {
   switch (message.type) {

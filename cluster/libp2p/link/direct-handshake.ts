@@ -12,7 +12,7 @@ import {
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PrivateKey, PublicKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import type { NodeId } from '../../../crdt/node-id.ts'
+import { internId, type NodeId } from '../../../crdt/node-id.ts'
 import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../wire/protocol-version.ts'
 import { DIRECT_HANDSHAKE_TIMEOUT_MS } from '../resource-limits.ts'
 import { TOKEN_BYTES } from './shared-port.ts'
@@ -128,7 +128,7 @@ export class DirectHandshake {
     if (version < Math.max(oldest, OLDEST_PROTOCOL_VERSION))
       throw new Error('the peer supports no version of the protocol that this node knows')
     // The package of the key is newer than this one, which declares the same key slightly differently.
-    return { peer: peerIdFromPublicKey(key as PublicKey).toString() as NodeId, version }
+    return { peer: internId(peerIdFromPublicKey(key as PublicKey).toString()), version }
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
-import { compareNodeIds, type NodeId } from '../../../crdt/node-id.ts'
+import { compareNodeIds, internId, type NodeId } from '../../../crdt/node-id.ts'
 import { CONGESTED_BYTES } from '../../transport.ts'
 import {
   OLDEST_PROTOCOL_VERSION,
@@ -345,7 +345,7 @@ export class Links {
 }
 
 function peerOf(connection: Connection): NodeId {
-  return connection.remotePeer.toString() as NodeId
+  return internId(connection.remotePeer.toString())
 }
 
 function faultOf(peer: NodeId, error: Error): Libp2pFault {

@@ -1,7 +1,7 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import type { NodeId } from '../../../crdt/node-id.ts'
+import { internId, type NodeId } from '../../../crdt/node-id.ts'
 
 /** Size of an Ed25519 key in libp2p's protobuf encoding. */
 export const IDENTITY_BYTES = 68
@@ -13,7 +13,7 @@ export async function createIdentity(): Promise<PrivateKey> {
 }
 
 export function nodeIdOf(privateKey: PrivateKey): NodeId {
-  return peerIdFromPrivateKey(privateKey).toString() as NodeId
+  return internId(peerIdFromPrivateKey(privateKey).toString())
 }
 
 export function encodeIdentity(privateKey: PrivateKey): Uint8Array {

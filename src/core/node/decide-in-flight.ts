@@ -19,7 +19,7 @@ interface OwnDecision extends ForwardedDecision {
 }
 
 export function isOwnDecision(decision: ForwardedDecision): decision is OwnDecision {
-  return 'share' in decision
+  return (decision as Partial<OwnDecision>).share !== undefined
 }
 
 /** Decides a check that a peer has forwarded, or that has waited at this node. */

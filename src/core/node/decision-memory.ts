@@ -4,6 +4,7 @@ import { ruleOfLimitsName } from '../limiter/tables/limits-name.ts'
 
 /** The costs for which a key keeps a decision. A flood with more costs than these is forwarded in part. */
 const COSTS_MAX = 8
+const NO_DECISIONS: readonly RememberedDecision[] = []
 
 /** A decision of another node that has taken no tokens: a refusal, or the answer to cost 0. */
 export interface RememberedDecision {
@@ -25,7 +26,7 @@ interface Slot {
   /** Signed, because V8 stores small signed integers inline: comparing them reads no more memory. */
   readonly hashHi: number
   readonly hashLo: number
-  /** The oldest first. */
+  /** The newest first. */
   readonly decisions: RememberedDecision[]
 }
 
@@ -40,6 +41,7 @@ export class DecisionMemory {
   readonly #slots: (Slot | undefined)[]
   /** When a key in each slot was adjusted last. */
   readonly #adjustedMs: Float64Array
+  #lastAdjustedMs = Number.NEGATIVE_INFINITY
 
   /** `slots` must be a power of two. */
   constructor(slots: number) {
@@ -50,35 +52,39 @@ export class DecisionMemory {
   /** The decision may have ended or expired. */
   get(rule: string, key: KeyHash, cost: number): RememberedDecision | undefined {
     const slot = this.#find(key)
-    return slot?.rule === rule ? slot.decisions.find((one) => one.cost === cost) : undefined
+    if (slot?.rule === rule) for (const one of slot.decisions) if (one.cost === cost) return one
+    return undefined
   }
 
   set(rule: string, key: KeyHash, remembered: RememberedDecision): void {
     const slot = this.#find(key)
-    const earlier = slot?.rule === rule ? slot.decisions : []
+    const decisions = [remembered]
     // After a refusal, an earlier answer that the key has room is out of date.
-    const kept = earlier.filter(
-      ({ cost, decision }) => cost !== remembered.cost && decision.type === 'refused',
-    )
-    const decisions = [...kept.slice(1 - COSTS_MAX), remembered]
+    for (const one of slot?.rule === rule ? slot.decisions : NO_DECISIONS) {
+      const isKept = one.cost !== remembered.cost && one.decision.type === 'refused'
+      if (isKept && decisions.length < COSTS_MAX) decisions.push(one)
+    }
     this.#slots[this.#indexOf(key)] = { rule, hashHi: key.hi | 0, hashLo: key.lo | 0, decisions }
   }
 
   /** The key has got or lost tokens. That ends its decisions, whichever of its limits have made them. */
   end(rule: string, key: KeyHash, nowMs: number): void {
     const slot = this.#find(key)
-    if (slot === undefined || ruleOfLimitsName(slot.rule) !== ruleOfLimitsName(rule)) return
+    if (slot === undefined) return
+    if (slot.rule !== rule && ruleOfLimitsName(slot.rule) !== ruleOfLimitsName(rule)) return
     for (const one of slot.decisions) one.endMs = Math.min(one.endMs, nowMs)
   }
 
   /** Like `end`. An adjustment also outdates the decisions that are still on their way. */
   onAdjustment(rule: string, key: KeyHash, nowMs: number): void {
     this.#adjustedMs[this.#indexOf(key)] = nowMs
+    this.#lastAdjustedMs = Math.max(this.#lastAdjustedMs, nowMs)
     this.end(rule, key, nowMs)
   }
 
   /** Whether the key may have been adjusted since `askedMs`. */
   isAdjustedSince(key: KeyHash, askedMs: number): boolean {
+    if (this.#lastAdjustedMs < askedMs) return false
     return (this.#adjustedMs[this.#indexOf(key)] as number) >= askedMs
   }
 

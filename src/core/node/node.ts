@@ -169,7 +169,7 @@ export class Node {
     trace?: TraceContext,
   ): Answer | PendingAnswer | Rejection {
     const state = this.#findRule(request)
-    if ('type' in state) return state
+    if (state === undefined) return this.#ruleRejection(request)
     const rejection = validateCheck(request, state.costMax)
     if (rejection !== undefined) return rejection
     const { key, timeoutMs } = request
@@ -183,14 +183,16 @@ export class Node {
   /** Returns the rejection that `check` would return. Decides and counts nothing. */
   validate(request: BackendCheck): Rejection | undefined {
     const state = this.#findRule(request)
-    return 'type' in state ? state : validateCheck(request, state.costMax)
+    return state === undefined
+      ? this.#ruleRejection(request)
+      : validateCheck(request, state.costMax)
   }
 
   /** Undefined if this node is alone, or would reject the check. */
   estimate(request: BackendCheck, nowMs: number): KeyEstimate | undefined {
     if (this.replica.membership.placement.members.length < 2) return undefined
     const state = this.#findRule(request)
-    if ('type' in state) return undefined
+    if (state === undefined) return undefined
     const [key, percent] = [state.hash(request.key), this.modifiers.percentOf(state)]
     const isPrepaid =
       this.leases.has(state, key, nowMs) || this.admitsAtOnce(state, key, request, nowMs)
@@ -199,7 +201,7 @@ export class Node {
 
   recall(request: BackendCheck, nowMs: number): Recollection {
     const state = this.#findRule(request)
-    if ('type' in state) return undefined
+    if (state === undefined) return undefined
     return recall(this, this.#remoteDecisions, this.#answerBuilder, state, request, nowMs)
   }
 
@@ -223,7 +225,7 @@ export class Node {
     nowMs: number,
   ): Answer | PendingAnswer | Rejection {
     const state = this.#findRule(request)
-    if ('type' in state) return state
+    if (state === undefined) return this.#ruleRejection(request)
     const rejection = validateAdjustment(request)
     if (rejection !== undefined) return rejection
     return this.#answer(action, state, state.hash(request.key), request, nowMs)
@@ -240,11 +242,14 @@ export class Node {
     return this.#answer(action, state, request.key, request, nowMs)
   }
 
-  #findRule({ rule, limits }: BackendCheck): RuleState | Rejection {
+  #findRule({ rule, limits }: BackendCheck): RuleState | undefined {
     const state = this.limiter.publicRule(rule)
-    if (state === undefined) return this.limiter.unknownRuleRejection(rule)
-    if (limits === undefined) return state
-    return this.limiter.ruleWithLimits(rule, limits) ?? tooManyLimitsRejection(rule)
+    return limits === undefined ? state : state && this.limiter.ruleWithLimits(rule, limits)
+  }
+
+  #ruleRejection({ rule }: BackendCheck): Rejection {
+    const isKnown = this.limiter.publicRule(rule) !== undefined
+    return isKnown ? tooManyLimitsRejection(rule) : this.limiter.unknownRuleRejection(rule)
   }
 
   // 2. The way of the rule answers the check or forwards it.

@@ -16,7 +16,7 @@ import type {
   Strategy,
 } from '../../telemetry/metrics/check-counters.ts'
 import type { Driver } from '../driver.ts'
-import { type CheckInput, isHeld, subjectOf } from './rule-evaluator.ts'
+import { type CheckInput, isHeld, namesOneRule, subjectOf } from './rule-evaluator.ts'
 import type { WaitingRoom } from './waiting/waiting-room.ts'
 
 /** So many admissions wait at most. More: a busy node keeps their objects for longer. */
@@ -65,7 +65,7 @@ export class CheckRecorder {
       result.type === 'answer' &&
       result.reason === 'under_limit' &&
       (result.consistency === 'exact' || result.consistency === 'bounded') &&
-      'rule' in input &&
+      namesOneRule(input) &&
       input.compare === undefined
     if (!isOrdinary) this.#counters.observeLatency(this.record(input, result), path, seconds)
     else if (this.#admissions.push({ input, result, path, seconds }) >= BATCH_MAX) this.#catchUp()

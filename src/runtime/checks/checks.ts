@@ -44,7 +44,13 @@ import {
   type Unsettled,
   type UsedTokens,
 } from './reservations.ts'
-import { type CheckInput, isHeld, RuleEvaluator, subjectOf } from './rule-evaluator.ts'
+import {
+  type CheckInput,
+  isHeld,
+  namesOneRule,
+  RuleEvaluator,
+  subjectOf,
+} from './rule-evaluator.ts'
 import { WaitingRoom } from './waiting/waiting-room.ts'
 
 export type { RuleCheckResult } from '../../rules/evaluation/rule-answer.ts'
@@ -134,7 +140,7 @@ export class Checks {
   check(input: CheckInput): RuleCheckResult | Promise<RuleCheckResult> {
     const startMs = performance.now()
     const isUsual =
-      this.#tracing === undefined && !this.#shedding?.active && 'rule' in input && !input.wait
+      this.#tracing === undefined && !this.#shedding?.active && namesOneRule(input) && !input.wait
     const result = isUsual ? this.#evaluator.check(input) : this.#shedOrDecide(input)
     if (!(result instanceof Promise)) return this.#recorder.finish('local', startMs, input, result)
     return result.then((answer) => {

@@ -181,7 +181,7 @@ export class RuleEvaluator {
    * them, so the check itself is the request to the counter.
    */
   #simpleRequest(input: CheckInput): CheckRequest | undefined {
-    if (!('rule' in input) || isJoint(input)) return undefined
+    if (!namesOneRule(input)) return undefined
     if (input.limits !== undefined || input.configured || input.usage || input.maxWaitMs)
       return undefined
     // The counter gets the check itself, in which a program may have any field.
@@ -413,6 +413,12 @@ function findJointMistake(check: JointCheck): string | undefined {
 
 function invalidSteps(detail: string): Rejection {
   return { type: 'rejected', code: 'invalid_steps', detail }
+}
+
+/** It reads properties, because `in` takes several times as long. */
+export function namesOneRule(input: CheckInput): input is ConfiguredCheck {
+  const { rule, all } = input as Partial<ConfiguredCheck & JointCheck>
+  return rule !== undefined && all === undefined
 }
 
 /** Whether the check asks the node to hold it until its turn. */

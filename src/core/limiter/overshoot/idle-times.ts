@@ -27,7 +27,7 @@ const GENERATION_KEYS_MAX = 32_768
 export class IdleTime {
   readonly #limit: Limit
   /** The oldest comes first. */
-  readonly #pauses: Pause[] = []
+  #pauses: Pause[] = []
   /** The time span whose pauses are known. */
   #firstMs = Number.POSITIVE_INFINITY
   #recordedMs = 0
@@ -96,7 +96,9 @@ export class IdleTime {
     if (units <= 0) return
     this.#firstMs = Math.min(this.#firstMs, endMs - units / drainPerMs)
     this.#recordedMs = endMs
-    this.#pauses.push({ endMs, units })
+    // Most keys get one pause, and `push` would make room for 17.
+    if (this.#pauses.length === 0) this.#pauses = [{ endMs, units }]
+    else this.#pauses.push({ endMs, units })
   }
 
   /** Keeps the newest pauses that have room for this many tokens. No more can be on their way. */

@@ -88,6 +88,9 @@ export class Allotments implements AllotmentHandler {
   readonly #ownEnvoyNumber: number
   #renewedMs = Number.NEGATIVE_INFINITY
 
+  /** False until this node holds an allotment, or hears of one. Until then, checks and flushes ask nothing else. */
+  #isUsed = false
+
   constructor(limiter: Limiter, replica: Replica, modifiers: ModifierSource) {
     this.#limiter = limiter
     this.#replica = replica
@@ -110,11 +113,13 @@ export class Allotments implements AllotmentHandler {
 
   /** Whether `flush` has counts, recalls or reports that must not wait for the next tick. */
   get hasUrgentMessages(): boolean {
+    if (!this.#isUsed) return false
     return this.#withUrgentCounts.length + this.#recalls.size + this.#urgent.length > 0
   }
 
   /** Asks for the allotment and renews it from now on. False if this node holds too many. */
   hold(allotment: HeldAllotment): boolean {
+    this.#isUsed = true
     if (this.#held.size >= ALLOTMENTS_MAX) return false
     this.#held.add(allotment)
     this.#urgent.push(allotment)
@@ -207,7 +212,7 @@ export class Allotments implements AllotmentHandler {
     const { ledger } = this
     const { cost, forwardedBy } = check
     // Internal rules count resets and slots under the hash of the key.
-    if (ledger.keyCount === 0 || state.rule.isInternal) return undefined
+    if (!this.#isUsed || ledger.keyCount === 0 || state.rule.isInternal) return undefined
     ledger.followLimits(state, key)
     if (cost === 0) return undefined
     ledger.recallFor(state, key, check, share, nowMs)
@@ -367,6 +372,10 @@ export class Allotments implements AllotmentHandler {
    * collected for `IDLE_TICK_MS`, so that they share frames.
    */
   flush(nowMs: number): void {
+    if (this.#isUsed) this.#flush(nowMs)
+  }
+
+  #flush(nowMs: number): void {
     const isUnused = this.#held.size + this.ledger.keyCount + this.#requests.size === 0
     if (isUnused && !this.hasUrgentMessages) return
     if (this.#recalls.size > 0) this.#sendRecalls()
@@ -472,6 +481,7 @@ export class Allotments implements AllotmentHandler {
   }
 
   receive(from: NodeId, message: AllotmentMessage, nowMs: number): void {
+    this.#isUsed = true
     if (message.type === 'allotment-grant') this.#onUpdates(from, message, nowMs)
     else if (message.type === 'allotment-transfer') {
       for (const allotment of message.allotments) this.ledger.importAllotment(allotment, nowMs)

@@ -26,6 +26,25 @@ export type OwnState = Pick<
   'incarnation' | 'terms' | 'epoch' | 'stage' | 'extent' | 'hasSeat' | 'hasMadeRoom'
 >
 
+type MessageHead = Omit<OwnState, 'incarnation'> &
+  Pick<OvershootSyncMessage, 'sentMs' | 'receiverEpoch' | 'acknowledgedId'>
+
+function headOf(message: OvershootSyncMessage): MessageHead {
+  const { terms, epoch, stage, extent, hasSeat, hasMadeRoom } = message
+  const { sentMs, receiverEpoch, acknowledgedId } = message
+  return {
+    terms,
+    epoch,
+    stage,
+    extent,
+    hasSeat,
+    hasMadeRoom,
+    sentMs,
+    receiverEpoch,
+    acknowledgedId,
+  }
+}
+
 /** The exchanges of a node with all its peers. */
 export interface OvershootPeers {
   /** Undefined unless the exchange has begun. */
@@ -69,9 +88,9 @@ export class OvershootPeer {
   #hasListForTotals = false
   #epochMin = NO_EPOCH
   readonly #histories: BucketHistory[] = []
-  /** The last messages on the present link. */
-  #received: OvershootSyncMessage | undefined
-  #sent: OvershootSyncMessage | undefined
+  /** Of the last messages on the present link. Their lists would outlive the young generation of the heap. */
+  #received: MessageHead | undefined
+  #sent: MessageHead | undefined
   /** The list of this node that the peer has a copy of, and the keys in which the copy may differ. */
   #copiedList: NearKeys | undefined
   #changedKeys = new Set<number>()
@@ -123,7 +142,7 @@ export class OvershootPeer {
         this.listings.set(id, { limitsId, used, freeAtMs: sentMs + freeInMs })
     }
     this.heardMs = sentMs
-    this.#received = message
+    this.#received = headOf(message)
     this.extent = message.extent ?? 'none'
     this.hasSeat ||= message.hasSeat === true
     this.#noteOwnList()
@@ -218,7 +237,7 @@ export class OvershootPeer {
     this.#copiedList = list
     const { nearKeys, farKeys, busyKeys, usedUpKeys } = this.#takeChanges(nowMs)
     const isPartial = this.#changedKeys.size > 0
-    this.#sent = {
+    const message: OvershootSyncMessage = {
       type: 'overshoot-sync',
       sentMs: nowMs,
       incarnation: own.incarnation,
@@ -242,15 +261,18 @@ export class OvershootPeer {
       hasSeat: own.hasSeat,
       hasMadeRoom: own.hasMadeRoom,
     }
+    this.#sent = headOf(message)
     this.#noteOwnList()
-    return this.#sent
+    return message
   }
 
   #takeChanges(
     nowMs: number,
   ): Pick<OvershootSyncMessage, 'nearKeys' | 'farKeys' | 'busyKeys' | 'usedUpKeys'> {
     const usedUpKeys: UsedUpKey[] = []
-    const [nearKeys, farKeys, busyKeys]: [number[], number[], BusyKey[]] = [[], [], []]
+    const nearKeys: number[] = []
+    const farKeys: number[] = []
+    const busyKeys: BusyKey[] = []
     for (const id of this.#changedKeys) {
       const isFull = nearKeys.length + farKeys.length === FRAME_NEAR_KEYS_MAX
       if (isFull || busyKeys.length + usedUpKeys.length === FRAME_BUSY_KEYS_MAX) break

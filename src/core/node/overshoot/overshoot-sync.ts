@@ -327,8 +327,10 @@ export class OvershootSync implements OvershootPeers {
       }
       messages.push(outbound)
     }
-    for (const id of this.#hurriedPeers) this.#write(id, messages, nowMs)
-    if (this.#hurriedPeers.size > 0) this.#hurriedPeers.clear()
+    if (this.#hurriedPeers.size > 0) {
+      for (const id of this.#hurriedPeers) this.#write(id, messages, nowMs)
+      this.#hurriedPeers.clear()
+    }
     return messages.length > others.length ? messages : others
   }
 

@@ -165,7 +165,7 @@ export class OvershootWay implements Way {
     const isQueued = keyQueues.routedCount > 0 && keyQueues.has(key.hi)
     if (cap === undefined || !terms.canDecide || isQueued) return 'change'
 
-    const listing = peer.listings.size > 0 ? peer.listings.get(id) : undefined
+    const listing = peer.listings.get(id)
     const { rumours } = lister
     const isRumoured = rumours.latestMs > peer.heardMs && rumours.isListedAfter(id, peer.heardMs)
     if (listing === 'near' || isRumoured || (terms.isSplit && this.#isUsedUp(check)))
