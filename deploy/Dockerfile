@@ -5,7 +5,7 @@ FROM node:26-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json .npmrc LICENSE ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY scripts/bundle.mjs scripts/bundle-portable.mjs scripts/bundle-validators.mjs scripts/replace-files.mjs scripts/
+COPY scripts/bundle.mjs scripts/bundle-lazy.mjs scripts/bundle-portable.mjs scripts/bundle-validators.mjs scripts/replace-files.mjs scripts/
 COPY scripts/release scripts/release
 COPY crdt crdt
 COPY cluster cluster
