@@ -34,7 +34,7 @@ export const DECISION_INPUTS = 1 / 8
  * Longer: it takes more of its own stalls for delays of the peers.
  */
 const WAITING_TICK_MS = 50
-/** A node is calm when nothing has changed for this time. All waits that follow a change are shorter. */
+/** A node is calm when nothing has changed for this time. A wait that ends later takes up to `UPKEEP_MS` more. */
 export const CALM_AFTER_MS = 35_000
 /** How often a calm node does its upkeep. */
 export const UPKEEP_MS = 5_000

@@ -13,14 +13,16 @@ export class MalformedFrameError extends Error {}
  */
 export class FrameReader {
   /** The author of the frame, which other nodes may have relayed. */
-  readonly sender: NodeId | undefined
-  #fields: readonly unknown[]
-  #index: number
+  sender: NodeId | undefined
+  #fields: readonly unknown[] = []
+  #index = 0
 
-  constructor(fields: readonly unknown[], at = 0, sender?: NodeId) {
+  /** Begins to read a frame at the field `at`. */
+  open(fields: readonly unknown[], at = 0, sender?: NodeId): this {
     this.sender = sender
     this.#fields = fields
     this.#index = at
+    return this
   }
 
   get isAtEnd(): boolean {

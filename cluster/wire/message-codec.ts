@@ -93,6 +93,8 @@ const MESSAGE_KINDS = [
 
 type MessageKind = NonNullable<(typeof MESSAGE_KINDS)[number]>
 
+/** One for all frames: V8 discards the optimised code of a class whose last object is collected. */
+const reader = new FrameReader()
 const packr = new Packr({ useRecords: false })
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'number' })
 
@@ -145,7 +147,7 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
   // A peer of another release may send other kinds of messages. They do not count as invalid data.
   if (typeof type !== 'string') return { type: 'malformed', reason: 'version' }
   try {
-    return { type: 'message', message: decodeFields(type, new FrameReader(value, 2, sender)) }
+    return { type: 'message', message: decodeFields(type, reader.open(value, 2, sender)) }
   } catch (error) {
     if (error instanceof MalformedFrameError) return { type: 'malformed', reason: 'shape' }
     throw error

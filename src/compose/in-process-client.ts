@@ -157,7 +157,14 @@ export class InProcessClient extends BaseClient {
       if (this.failureCount > 0) this.endOutage()
       return Promise.resolve(this.#withHeaders(result, false))
     }
-    return this.#call(this.checkHandling<NodeAnswer>(input, options), {
+    return this.#callWith(input, result)
+  }
+
+  #callWith(
+    input: { readonly rule: string; readonly key: string },
+    result: RuleCheckResult | Promise<RuleCheckResult>,
+  ): Promise<ClientAnswer> {
+    return this.#call(this.checkHandling<NodeAnswer>(input, undefined), {
       decide: () => (result instanceof Promise ? result : this.#spareShadow(result, input)),
       reply: (known) => this.#withHeaders(answerOf(known), false),
     })

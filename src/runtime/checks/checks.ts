@@ -142,7 +142,15 @@ export class Checks {
     const isUsual =
       this.#tracing === undefined && !this.#shedding?.active && namesOneRule(input) && !input.wait
     const result = isUsual ? this.#evaluator.check(input) : this.#shedOrDecide(input)
-    if (!(result instanceof Promise)) return this.#recorder.finish('local', startMs, input, result)
+    if (result instanceof Promise) return this.#finishLater(startMs, input, result)
+    return this.#recorder.finish('local', startMs, input, result)
+  }
+
+  #finishLater(
+    startMs: number,
+    input: CheckInput,
+    result: Promise<RuleCheckResult>,
+  ): Promise<RuleCheckResult> {
     return result.then((answer) => {
       if (!isHeld(input)) return this.#recorder.finish('forwarded', startMs, input, answer)
       // The time that it has waited is not the latency of the node.

@@ -4,7 +4,7 @@ import { FrameReader, MalformedFrameError } from '../../../cluster/wire/frame-re
 
 const BLOCK = ['jobs', [50, 50], [7, 7], []]
 
-const decode = (blocks: unknown[]) => decodeCounts(new FrameReader([[], blocks]))
+const decode = (blocks: unknown[]) => decodeCounts(new FrameReader().open([[], blocks]))
 
 test('roles are a block without entries, which earlier releases ignore', () => {
   const blocks = [BLOCK, ['^', [4, 2], [0, 0], []]]
