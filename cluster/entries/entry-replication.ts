@@ -196,10 +196,9 @@ export class EntryReplication implements PeerObserver {
   }
 
   tick(nowMs: number): void {
-    const { table } = this.versions
     this.#sync.tick(nowMs)
-    if (table.rows === 0) return
-    table.removeExpired(nowMs - ENTRY_TOMBSTONE_MS)
+    if (this.versions.table.rows === 0) return
+    this.versions.removeExpired(nowMs - ENTRY_TOMBSTONE_MS)
     for (const { message, peers } of this.#unacknowledged.takeOverdue(
       () => this.receivers,
       nowMs,

@@ -23,7 +23,7 @@ export class EntryVersions {
   #changes = 0
   /** The last writes that have lost a conflict. */
   readonly #losers: EntryWrite[] = []
-  /** Rises with each write that may be new to the history. */
+  /** Rises whenever the history may have changed. */
   revision = 0
 
   /** `nowMs`: later times are wrong. Default: none is. */
@@ -44,6 +44,13 @@ export class EntryVersions {
     if (!isConflict(replaced, write)) return { type: 'applied', loser: undefined }
     this.#addLoser(replaced)
     return { type: 'applied', loser: replaced }
+  }
+
+  /** See `EntryTable.removeExpired`. */
+  removeExpired(beforeMs: number): void {
+    const { rows } = this.table
+    this.table.removeExpired(beforeMs)
+    if (this.table.rows < rows) this.revision += 1
   }
 
   #addLoser(write: EntryWrite): void {

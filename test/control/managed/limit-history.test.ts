@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { ENTRY_TOMBSTONE_MS } from '../../../cluster/entries/resource-limits.ts'
 import { LimitEditor } from '../../../src/control/managed/limit-editor.ts'
 import { historyStart, listChanges } from '../../../src/control/managed/views/limit-list.ts'
 import { parseRulesValue } from '../../../src/rules/loading/load.ts'
@@ -41,4 +42,17 @@ test('the history of all limits is collected once, and again after a new or a la
   const late = [...first.node.replica.entries.versions.all()]
   second.node.replica.entries.restore(late, second.node.nowMs)
   expect(store.history()).toHaveLength(2)
+})
+
+test('the history of all limits loses a removal when its tombstone expires', async () => {
+  const { node, limits, editor } = world()
+  await editor.set({ rule: 'api', key: 'acme', limits: [{ rate: '1/m' }] }, BY_OPS)
+  const id = limits.store.history()[0]?.write.id as string
+  await editor.remove(id, BY_OPS)
+  expect(limits.store.history()).toHaveLength(2)
+  const { entries } = node.replica
+  // Each tick examines one part of the table.
+  for (let part = 0; part < 4_096; part++) entries.tick(node.nowMs + 2 * ENTRY_TOMBSTONE_MS)
+  expect(limits.store.history(id)).toHaveLength(1)
+  expect(limits.store.history()).toHaveLength(1)
 })
