@@ -106,7 +106,8 @@ describe('an earlier plan beside the first one', () => {
     const setTimer = vi.spyOn(globalThis, 'setTimeout')
     planned.postpone(REST_TICK_MS, 0)
     const timers = setTimer.mock.calls.length
-    setTimer.mockRestore()
+    // After `mockRestore`, this call in a later file would bring the fake timers back.
+    vi.restoreAllMocks()
     expect(timers).toBe(0)
   })
 

@@ -33,6 +33,7 @@ test('the overview has the answers of the last seconds', async () => {
   for (let count = 0; count < 5; count++) {
     await postCheck(servers.data, { rule: 'per-user', key: '42' })
   }
+  servers.metrics.checks.catchUp()
   recentAnswers.tick(21_000)
   const { members } = await overviewOf(servers, '?seconds=2')
   expect(members[0]?.report?.recent).toMatchObject({
