@@ -266,15 +266,16 @@ export class AntiEntropy {
     }
     if (isPairwise) {
       this.#digestScan.compareRequested(from, { round, blocks })
-      return
+    } else {
+      const differing = this.#differingBuckets(from, blocks)
+      // A joining node that knows no ring yet asks for everything, and gets the keys that it will
+      // replicate.
+      this.#answerDigest(from, round, blocks, differing, this.#replicaSets.isJoining(from))
     }
-    const differing = this.#differingBuckets(from, blocks)
-    // A joining node that knows no ring yet asks for everything, and gets the keys that it will
-    // replicate.
-    this.#answerDigest(from, round, blocks, differing, this.#replicaSets.isJoining(from))
     if (this.#isJoiner(from)) return
     const missing = this.#state.digest(nowMs - this.#sealedAfterMs, nowMs, blocks)
-    this.#sendDigests(from, missing, false, nowMs)
+    if (isPairwise) this.#digestScan.compareTables(from, missing)
+    else this.#sendDigests(from, missing, false, nowMs)
   }
 
   /** Returns the result of merging the counts. `mayExceedLimits`: see `ReplicatedState.merge`. */

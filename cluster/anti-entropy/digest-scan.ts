@@ -17,6 +17,8 @@ export interface DigestComparison {
 interface PendingComparison extends Pick<DigestComparison, 'peer' | 'request'> {
   /** Only slices that ended before this are compared. */
   readonly untilMs: number
+  /** If given, only these are compared. */
+  readonly blocks?: readonly DigestBlock[]
 }
 
 interface ScanPass {
@@ -54,6 +56,11 @@ export class DigestScan {
   /** Compares the digests that the peer has sent. */
   compareRequested(peer: NodeId, request: DigestComparison['request']): void {
     this.#enqueue({ peer, request, untilMs: 0 })
+  }
+
+  /** Begins a comparison of the tables that the peer lacks, and so has left out of its digests. */
+  compareTables(peer: NodeId, blocks: readonly DigestBlock[]): void {
+    if (blocks.length > 0) this.#enqueue({ peer, request: undefined, untilMs: 0, blocks })
   }
 
   compareWith(peer: NodeId, untilMs: number): void {
@@ -138,8 +145,8 @@ export class DigestScan {
 
   #startPass(nowMs: number): ScanPass {
     const digests = new Map<NodeId, DigestBlock[]>()
-    const comparisons = this.#pending.map(({ peer, request, untilMs }) => {
-      const ownDigests = (request?.blocks ?? this.#state.digest(untilMs, nowMs)).map(
+    const comparisons = this.#pending.map(({ peer, request, untilMs, blocks }) => {
+      const ownDigests = (request?.blocks ?? blocks ?? this.#state.digest(untilMs, nowMs)).map(
         withEmptyBuckets,
       )
       digests.set(peer, [...(digests.get(peer) ?? []), ...ownDigests])
