@@ -16,11 +16,12 @@ rules:
 `
 
 const EDITS: readonly Edit[] = [
-  // An additional field in heartbeats.
+  // An additional field in every heartbeat, after the optional ones.
   {
     file: 'cluster/wire/message-codec.ts',
-    find: 'contacts ?? null, wallMs]',
-    replace: "contacts ?? null, wallMs, 'later']",
+    find: 'if (wallMs !== undefined) fields.push(wallMs)',
+    replace: `if ((contacts ?? wallMs) === undefined) fields.push(RESERVED, null)
+      fields.push(wallMs ?? sentMs, 'later')`,
   },
   // A further kind of message.
   {
