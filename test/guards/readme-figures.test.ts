@@ -17,7 +17,8 @@ function numbersIn(cells: readonly (string | undefined)[], pattern: RegExp): num
 }
 
 function rangeOf(numbers: readonly number[], decimals = 0): string {
-  return `${Math.min(...numbers).toFixed(decimals)} to ${Math.max(...numbers).toFixed(decimals)}`
+  const ends = [Math.min(...numbers), Math.max(...numbers)].map((end) => end.toFixed(decimals))
+  return [...new Set(ends)].join(' to ')
 }
 
 test.each([
