@@ -137,9 +137,6 @@ export const EARLY_RETRY_TIME_PER_TURN = 8
 export const EARLY_RETRY_WAIT_MS_MAX = 1_000
 /** Early retries that wait on one server. Further ones are rejected at once. */
 export const EARLY_RETRIES_MAX = CONNECTIONS_MAX
-
-/** How often the certificate and token files are checked for changes. */
-export const CREDENTIALS_POLL_INTERVAL_MS = 1_000
 /** How long the admin server delays the response to an invalid token. */
 export const INVALID_TOKEN_DELAY_MS = 500
 /**

@@ -1,9 +1,8 @@
-import { unwatchFile, watchFile } from 'node:fs'
 import type { Server } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { Logger } from 'pino'
+import { FileWatcher, fileVersionOf } from '../../../base/file-watcher.ts'
 import { BearerTokens } from '../../../base/options/bearer-token.ts'
-import { CREDENTIALS_POLL_INTERVAL_MS } from '../resource-limits.ts'
 import {
   type Certificate,
   type CertificateFiles,
@@ -38,22 +37,21 @@ export class Credentials {
   readonly #servers = new Set<TlsServer>()
   readonly #tokens = new Map<TokenListener, BearerTokens>()
   readonly #onTokensRenewed: (() => void)[] = []
+  #watchers: readonly FileWatcher[] = []
   #certificate: Certificate | undefined
   #renewal: Promise<void> = Promise.resolve()
 
   /** @throws Error that names the unusable file. */
   static async read(files: CredentialFiles, log: Logger): Promise<Credentials> {
     const credentials = new Credentials(files, log)
+    const paths = credentials.#paths()
+    const versions = await Promise.all(paths.map(fileVersionOf))
     for (const listener of TOKEN_LISTENERS) await credentials.#readTokens(listener)
     await credentials.#readCertificate()
-    for (const path of credentials.#paths()) {
-      // `watchFile` follows symbolic links. Mounted secrets change by a new link, not by a write.
-      watchFile(
-        path,
-        { interval: CREDENTIALS_POLL_INTERVAL_MS, persistent: false },
-        credentials.#onFileChange,
-      )
-    }
+    const onVersion = () => void credentials.renew()
+    credentials.#watchers = paths.map(
+      (path, at) => new FileWatcher(path, { readVersion: versions[at], onVersion }),
+    )
     return credentials
   }
 
@@ -101,12 +99,8 @@ export class Credentials {
   }
 
   close(): void {
-    for (const path of this.#paths()) unwatchFile(path, this.#onFileChange)
+    for (const watcher of this.#watchers) watcher.close()
     this.#servers.clear()
-  }
-
-  readonly #onFileChange = (): void => {
-    void this.renew()
   }
 
   #paths(): string[] {

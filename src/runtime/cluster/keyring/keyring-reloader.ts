@@ -1,6 +1,6 @@
-import { unwatchFile, watchFile } from 'node:fs'
 import type { Logger } from 'pino'
 import type { Libp2pTransport } from '../../../../cluster/libp2p/transport.ts'
+import { FileWatcher } from '../../../base/file-watcher.ts'
 import { lastingKeyOf, type ReservationIds, signingKeyOf } from '../../checks/reservation-ids.ts'
 import type { KeyringStatus } from '../../node-api.ts'
 import type { ClusterQueries } from '../cluster-queries.ts'
@@ -10,8 +10,6 @@ import { type ClusterKey, type Keyring, primaryFirst } from './keyring.ts'
 import { formatKeyring } from './keyring-format.ts'
 import { type HashesTest, idsOfCopies, withHashes } from './line-ends.ts'
 import { readSecretFile, type SecretFile } from './secret-file.ts'
-
-const POLL_INTERVAL_MS = 1_000
 
 export interface KeyringReloaderDependencies {
   /** It has the keys of the first keyring already. */
@@ -34,6 +32,7 @@ export class KeyringReloader {
   needsRestart = false
   readonly #dependencies: KeyringReloaderDependencies
   readonly #path: string | undefined
+  readonly #watcher: FileWatcher | undefined
   readonly #proofs: KeyProofs
   /** The oldest key at the start. Its line ends may differ from those in the file. */
   readonly #firstKey: Uint8Array
@@ -59,10 +58,8 @@ export class KeyringReloader {
     this.#proofs = new KeyProofs({ ...dependencies, keys: () => this.#keyring.keys })
     this.#applyToReservations()
     if (path === undefined) return
-    // `watchFile` follows symbolic links. Mounted secrets change by a new link, not by a write.
-    watchFile(path, { interval: POLL_INTERVAL_MS, persistent: false }, this.#onFileChange)
-    // The file may have changed while the node was opening its port.
-    this.#onFileChange()
+    // It also reads the first version: the file may have changed while the node was opening its port.
+    this.#watcher = new FileWatcher(path, { onVersion: () => void this.reload() })
   }
 
   get status(): KeyringStatus {
@@ -92,12 +89,8 @@ export class KeyringReloader {
 
   close(): void {
     this.#isClosed = true
-    if (this.#path !== undefined) unwatchFile(this.#path, this.#onFileChange)
+    this.#watcher?.close()
     this.#proofs.stop()
-  }
-
-  readonly #onFileChange = (): void => {
-    void this.reload()
   }
 
   #apply(file: SecretFile, path: string): void {
