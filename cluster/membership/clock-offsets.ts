@@ -67,6 +67,7 @@ export class ClockOffsets {
    * has no vote, and takes their time. A wall clock near the result stands for it, because it has no delay.
    */
   rightTimeMs(wallAheadMs: number, isJoining: boolean): number {
+    if (!isJoining && this.#agreesWithAll(wallAheadMs)) return wallAheadMs
     const all = [...this.#votes.values()]
     // A node that is cut off keeps the last votes. In a large cluster, the senders of heartbeats change.
     const sinceMs = Math.max(...all.map(({ atMs }) => atMs)) - CLOCK_OFFSET_WINDOW_MS
@@ -77,6 +78,13 @@ export class ClockOffsets {
     const [, keptMs] = isJoining ? middles(votes.map(({ timeMs }) => timeMs)) : [0, 0]
     const rightMs = Math.min(latestMs, Math.max(earliestMs, keptMs))
     return Math.abs(rightMs - wallAheadMs) > CLOCK_AHEAD_MS_MAX ? rightMs : wallAheadMs
+  }
+
+  /** Then the median is as near, so no votes have to be sorted. */
+  #agreesWithAll(wallAheadMs: number): boolean {
+    for (const { wallMs } of this.#votes.values())
+      if (Math.abs(wallMs - wallAheadMs) > CLOCK_AHEAD_MS_MAX) return false
+    return true
   }
 
   /**

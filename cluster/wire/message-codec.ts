@@ -95,6 +95,8 @@ type MessageKind = NonNullable<(typeof MESSAGE_KINDS)[number]>
 
 /** One for all frames: V8 discards the optimised code of a class whose last object is collected. */
 const reader = new FrameReader()
+/** msgpackr makes a `DataView` for each new buffer, which takes longer than a copy of a small frame. */
+const smallFrame = new Uint8Array(4_096)
 const packr = new Packr({ useRecords: false })
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'number' })
 
@@ -129,7 +131,7 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
   if (bytes.length > FRAME_BYTES_MAX) return { type: 'malformed', reason: 'oversize' }
   let value: unknown
   try {
-    value = unpackr.unpack(bytes)
+    value = unpack(bytes)
   } catch {
     return { type: 'malformed', reason: 'undecodable' }
   }
@@ -152,6 +154,12 @@ export function decodeMessage(bytes: Uint8Array, sender?: NodeId): DecodeResult 
     if (error instanceof MalformedFrameError) return { type: 'malformed', reason: 'shape' }
     throw error
   }
+}
+
+function unpack(bytes: Uint8Array): unknown {
+  if (bytes.length > smallFrame.length) return unpackr.unpack(bytes)
+  smallFrame.set(bytes)
+  return unpackr.unpack(smallFrame, bytes.length)
 }
 
 /** The first byte of an array with the fields of `key-request` or `key-sent`. */

@@ -118,6 +118,8 @@ export class RuleCounts {
   readonly #sampler: CheckSampler
   readonly #onMinute: (rule: string, minute: Minute) => void
   readonly #rules = new Map<string, RecentCounts>()
+  /** The keys of `#rules`, in the order of their turns. */
+  readonly #names: string[] = []
   /** Caches the rule of the last check, because the checks of a batch have the same rule. */
   #lastRule: string | undefined
   #last: RecentCounts | undefined
@@ -142,6 +144,7 @@ export class RuleCounts {
   #create(rule: string): RecentCounts {
     const counts = new RecentCounts(this.#random, this.#nowMs)
     this.#rules.set(rule, counts)
+    this.#names.push(rule)
     return counts
   }
 
@@ -158,12 +161,13 @@ export class RuleCounts {
    */
   #endWindow(nowMs: number): void {
     this.#ticks += 1
-    const [rule, counts] = [...this.#rules][this.#ticks % this.#rules.size] ?? []
-    if (rule === undefined || counts === undefined) return
+    const rule = this.#names[this.#ticks % this.#names.length] as string
+    const counts = this.#rules.get(rule) as RecentCounts
     const ended = counts.tick(nowMs)
     if (ended !== undefined) this.#onMinute(rule, ended)
     if (counts.total > 0) return
     this.#rules.delete(rule)
+    this.#names.splice(this.#names.indexOf(rule), 1)
     this.#last = undefined
   }
 

@@ -50,7 +50,8 @@ export class UnprovenKey {
   observe(isAccepted: boolean, nowMs: number, needsTexts = false): void {
     this.#acceptedSinceMs = isAccepted ? (this.#acceptedSinceMs ?? nowMs) : undefined
     this.isProven ||= nowMs - (this.#acceptedSinceMs ?? nowMs) >= PROOF_MS
-    if (this.isProven && !needsTexts) this.#texts = undefined
-    this.#addRecent()
+    if (!this.isProven || needsTexts || this.#texts === undefined) return
+    this.#texts = undefined
+    this.#recent.length = 0
   }
 }
