@@ -1,3 +1,4 @@
+import { START_AHEAD_MS_MAX } from '../../cluster/membership/clock-offsets.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
 import { type Experiment, nodesOf } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
@@ -13,6 +14,8 @@ export interface FaultWindow {
   readonly untilMs: number
   /** Nodes that some others cannot reach. */
   readonly nodes: readonly NodeId[]
+  /** The recovery ends all faults but this one, so it may include the load of the probe. */
+  readonly outlastsRecovery?: boolean
 }
 
 /**
@@ -20,8 +23,34 @@ export interface FaultWindow {
  * none.
  */
 export function faultWindowsOf(experiment: Experiment): FaultWindow[] {
-  return experiment.faults.flatMap((fault) => faultWindowOf(fault, experiment) ?? [])
+  const windows = experiment.faults.flatMap((fault) => faultWindowOf(fault, experiment) ?? [])
+  return [...windows, ...windows.flatMap((window) => refusalAfter(window, experiment) ?? [])]
 }
+
+/**
+ * A node that starts with a clock far ahead is refused, and answers as in a split. The simulator has no
+ * restart within the process, so that lasts until the others reach the time of its start.
+ */
+function refusalAfter(
+  { fault, untilMs: startMs }: FaultWindow,
+  experiment: Experiment,
+): FaultWindow | undefined {
+  if (!ENDS_PROCESS.includes(fault.type) || !('node' in fault)) return undefined
+  const { node } = fault
+  const aheadMs = experiment.faults.reduce((sum, step) => {
+    const isEarlierStep = step.type === 'clock-step' && step.node === node && step.atMs <= startMs
+    return isEarlierStep ? sum + step.byMs : sum
+  }, 0)
+  if (aheadMs <= START_AHEAD_MS_MAX) return undefined
+  const nodes = nodesOf(experiment)
+  const sides = [[node], nodes.filter((id) => id !== node)]
+  const split: Fault = { atMs: startMs, type: 'split', sides }
+  const untilMs = startMs + aheadMs
+  const outlastsRecovery = untilMs > experiment.safetyMs
+  return { fault: split, fromMs: startMs, untilMs, nodes, outlastsRecovery }
+}
+
+const ENDS_PROCESS = ['kill', 'power-off', 'leave', 'targeted-crash', 'byzantine']
 
 function faultWindowOf(fault: Fault, experiment: Experiment): FaultWindow | undefined {
   const fromMs = fault.atMs

@@ -424,11 +424,12 @@ class FaultCost {
 
   tokensMax(window: FaultWindow, windows: readonly FaultWindow[]): number {
     const { fromMs, untilMs } = window
-    const requested =
-      this.#demand.tokensWithin(
-        fromMs - this.#staleMs,
-        untilMs + this.#staleMs + RECOVERY_GRACE_MS,
-      ) + this.#repeatedTokens(window)
+    const requested = window.outlastsRecovery
+      ? Number.POSITIVE_INFINITY
+      : this.#demand.tokensWithin(
+          fromMs - this.#staleMs,
+          untilMs + this.#staleMs + RECOVERY_GRACE_MS,
+        ) + this.#repeatedTokens(window)
     const mayLoseRefunds = window.fault.type === 'slow' && this.#demand.hasRefunds
     const cost = this.#faultTokens(window, windows) + this.#allotmentTokens(window.fault)
     const unknown = this.#isFairBucket ? this.#burst : 0

@@ -65,6 +65,18 @@ describe('the bound of an experiment', () => {
     expect(bound([], { network: { gossipLoss: 0.3, gossipDuplicates: 0.5 } })).toBe(0)
   })
 
+  test('includes a split only for a node that starts with a clock for which it is refused', () => {
+    const restart = (step: Fault) =>
+      bound([
+        { atMs: 1_000, type: 'kill', node: fourth },
+        step,
+        { atMs: 3_000, type: 'start', node: fourth },
+      ])
+    expect(restart(clockStep(fourth, 5_000))).toBe(0)
+    expect(restart(clockStep(third, HOUR_MS))).toBe(0)
+    expect(restart(clockStep(fourth, HOUR_MS))).toBeGreaterThan(0)
+  })
+
   test('includes fallbacks if the owner may answer too late for the timeout of a client', () => {
     const waiting = (timeoutMs: number, maxMs: number) =>
       bound([], {
