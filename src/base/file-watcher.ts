@@ -3,6 +3,8 @@ import { stat } from 'node:fs/promises'
 
 /** Editors write files in several steps. A change counts when nothing has changed for this long. */
 const SETTLE_MS = 200
+/** A folder with a log in it never settles, so its version counts after this many comparisons. */
+const UNSETTLED_MAX = 5
 /** A folder that changes all the time is compared at most this often. */
 const AFTER_EVENT_MS = 100
 /**
@@ -16,8 +18,8 @@ const UNWATCHED_COMPARE_EVERY_MS = 1_000
 export interface FileWatcherOptions {
   /** The version that the caller has read. Default: the present one counts as new. */
   readonly readVersion?: string | undefined
-  /** Gets each new version. It must not throw. */
-  readonly onVersion: (version: string) => void
+  /** Called for each new version. It must not throw. */
+  readonly onChange: () => void
   /** Default: `fileVersionOf`. It must not reject. */
   readonly versionOf?: (path: string) => Promise<string>
   /** Called once if the file exists, but the system cannot watch it. */
@@ -29,12 +31,14 @@ export interface FileWatcherOptions {
  * An editor or Kubernetes puts another file in its place, so it watches anew after each change.
  */
 export class FileWatcher {
+  /** Set it when the file is read for another reason, such as a signal. */
+  readVersion: string | undefined
   readonly #path: string
   readonly #options: FileWatcherOptions
   #watcher: FSWatcher | undefined
   #timer: NodeJS.Timeout | undefined
   #seen: string | undefined
-  #reported: string | undefined
+  #unsettled = 0
   #isComparing = false
   #wasUnwatched = false
   #isClosed = false
@@ -42,7 +46,7 @@ export class FileWatcher {
   constructor(path: string, options: FileWatcherOptions) {
     this.#path = path
     this.#options = options
-    this.#seen = this.#reported = options.readVersion
+    this.#seen = this.readVersion = options.readVersion
     void this.#compare()
   }
 
@@ -54,20 +58,23 @@ export class FileWatcher {
 
   /** One after the other: a network drive may not answer. */
   async #compare(): Promise<void> {
-    const { versionOf = fileVersionOf, onVersion } = this.#options
-    const isWatched = this.#watcher !== undefined || this.#watch()
+    const { versionOf = fileVersionOf, onChange } = this.#options
     this.#isComparing = true
+    // `watch` blocks the event loop on a drive that does not answer.
+    const isWatched =
+      this.#watcher !== undefined || ((await statsOf(this.#path)) !== undefined && this.#watch())
     const version = await versionOf(this.#path)
     this.#isComparing = false
     if (this.#isClosed) return
-    const isSettled = version === (this.#seen ?? version)
+    const hasChanged = version !== (this.#seen ?? version)
     this.#seen = version
-    if (!isSettled) this.#unwatch()
-    if (!isSettled || (isWatched && this.#watcher === undefined)) this.#compareAfter(SETTLE_MS)
+    if (hasChanged) this.#unwatch()
+    if (hasChanged || (isWatched && this.#watcher === undefined)) this.#compareAfter(SETTLE_MS)
     else this.#compareAfter(isWatched ? COMPARE_EVERY_MS : UNWATCHED_COMPARE_EVERY_MS)
-    if (!isSettled || version === this.#reported) return
-    this.#reported = version
-    onVersion(version)
+    this.#unsettled = hasChanged ? (this.#unsettled + 1) % UNSETTLED_MAX : 0
+    if (this.#unsettled > 0 || version === this.readVersion) return
+    this.readVersion = version
+    onChange()
   }
 
   #compareAfter(ms: number): void {
@@ -76,6 +83,7 @@ export class FileWatcher {
   }
 
   #watch(): boolean {
+    if (this.#isClosed) return false
     try {
       this.#watcher = watch(this.#path, { persistent: false }, this.#onEvent)
       this.#watcher.on('error', this.#onEvent)
@@ -104,8 +112,10 @@ export function statsOf(path: string): Promise<Stats | undefined> {
   return stat(path).catch(() => undefined)
 }
 
-/** Differs after each write, and if another file has taken the place. It is the same for all files that are missing. */
-export async function fileVersionOf(path: string): Promise<string> {
-  const { ino = 0, ctimeMs = 0, mtimeMs = 0, size = 0 } = (await statsOf(path)) ?? {}
-  return `${ino} ${ctimeMs} ${mtimeMs} ${size}`
+/** Differs after each write, and if another file has taken the place. Without a file, it is the code of the error. */
+export function fileVersionOf(path: string): Promise<string> {
+  return stat(path).then(
+    ({ ino, ctimeMs, mtimeMs, size }) => `${ino} ${ctimeMs} ${mtimeMs} ${size}`,
+    (error: NodeJS.ErrnoException) => `${error.code}`,
+  )
 }

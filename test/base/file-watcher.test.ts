@@ -22,12 +22,11 @@ function skipLongTimers(): void {
 
 /** Returns a function that waits until the present version is the last one that was reported. */
 async function follow(path: string): Promise<() => Promise<void>> {
-  const versions: string[] = []
-  const watcher = new FileWatcher(path, { onVersion: (version) => versions.push(version) })
+  const watcher = new FileWatcher(path, { onChange: () => undefined })
   onTestFinished(() => watcher.close())
   const expectReported = async () => {
     const present = await fileVersionOf(path)
-    await vi.waitFor(() => expect(versions.at(-1)).toBe(present), PATIENCE_MS)
+    await vi.waitFor(() => expect(watcher.readVersion).toBe(present), PATIENCE_MS)
   }
   await expectReported()
   return expectReported
@@ -77,25 +76,31 @@ test('a file that was missing is found', async () => {
 
 test('a version that lasts for one comparison is not reported', async () => {
   const versions = ['empty', 'half', 'whole']
-  const onVersion = vi.fn()
+  const onChange = vi.fn()
   const versionOf = async () => versions.shift() ?? 'whole'
-  const watcher = new FileWatcher(file, { readVersion: 'former', versionOf, onVersion })
+  const watcher = new FileWatcher(file, { readVersion: 'former', versionOf, onChange })
   onTestFinished(() => watcher.close())
-  await vi.waitFor(() => expect(onVersion.mock.calls).toEqual([['whole']]), PATIENCE_MS)
+  await vi.waitFor(() => expect(watcher.readVersion).toBe('whole'), PATIENCE_MS)
+  expect(onChange).toHaveBeenCalledOnce()
 })
 
-test('a change without an event is found by the next comparison', async () => {
-  vi.useFakeTimers()
-  onTestFinished(() => void vi.useRealTimers())
-  let version = 'former'
-  const onVersion = vi.fn()
-  const versionOf = vi.fn(async () => version)
-  const watcher = new FileWatcher(file, { readVersion: version, versionOf, onVersion })
-  await vi.advanceTimersByTimeAsync(4_000)
-  expect(versionOf).toHaveBeenCalledOnce()
-  version = 'later'
-  await vi.advanceTimersByTimeAsync(1_200)
-  expect(onVersion.mock.calls).toEqual([['later']])
-  watcher.close()
-  expect(vi.getTimerCount()).toBe(0)
+test('a folder that never stops changing is reported, too', async () => {
+  let writes = 0
+  const onChange = vi.fn()
+  const versionOf = async () => `${++writes}`
+  const watcher = new FileWatcher(folder, { readVersion: '0', versionOf, onChange })
+  onTestFinished(() => watcher.close())
+  await vi.waitFor(() => expect(onChange).toHaveBeenCalled(), PATIENCE_MS)
+})
+
+test('the next comparison finds a rollback of a version that a signal has made the node read', async () => {
+  const start = setTimeout
+  const startSooner = (work: () => void, ms = 0) => start(work, ms / 100)
+  vi.spyOn(globalThis, 'setTimeout').mockImplementation(startSooner as typeof setTimeout)
+  const onChange = vi.fn()
+  const watcher = new FileWatcher(file, { onChange })
+  onTestFinished(() => watcher.close())
+  await vi.waitFor(() => expect(onChange).toHaveBeenCalledOnce(), PATIENCE_MS)
+  watcher.readVersion = 'of another target of the link'
+  await vi.waitFor(() => expect(onChange).toHaveBeenCalledTimes(2), PATIENCE_MS)
 })

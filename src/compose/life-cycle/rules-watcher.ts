@@ -4,6 +4,8 @@ import { logReload } from '../../control/reload/log-reload.ts'
 import type { Reloaded } from '../../control/reload/rules-reloader.ts'
 import { RulesError } from '../../rules/loading/rules-error.ts'
 
+/** One deployment may change the rules file and Envoy's files. They are read together. */
+const TOGETHER_MS = 100
 /** A file becomes readable without a change, for instance when file descriptors are free again. */
 const READ_AGAIN_MS = 10_000
 
@@ -12,8 +14,8 @@ interface Reloadable {
   reload(): Promise<Reloaded>
 }
 
-/** Files and folders with rules, and the version of each that was read last. */
-export type ReadVersions = Map<string, string>
+/** Files and folders with rules, and the version of each that was read at the start. */
+export type ReadVersions = ReadonlyMap<string, string>
 
 /** Call it before the rules are read for the first time: a node can need long to start. */
 export async function versionsOf(paths: readonly string[]): Promise<ReadVersions> {
@@ -32,27 +34,32 @@ export function watchRules(node: Reloadable, read: ReadVersions, log: Logger): R
   const paths = [...read.keys()]
   let timer: NodeJS.Timeout | undefined
   let isClosed = false
-  const reload = async () => {
+  const reloadAfter = (ms: number) => {
     clearTimeout(timer)
-    for (const [path, version] of await versionsOf(paths)) read.set(path, version)
+    timer = setTimeout(() => {
+      timer = undefined
+      void reload()
+    }, ms).unref()
+  }
+  const watchers = new Map(
+    paths.map((path) => {
+      const onChange = () => reloadAfter(TOGETHER_MS)
+      const onUnwatched = (error: unknown) => logWatchError(log, path, error)
+      const options = { versionOf, readVersion: read.get(path), onChange, onUnwatched }
+      return [path, new FileWatcher(path, options)]
+    }),
+  )
+  const reload = async () => {
+    for (const [path, watcher] of watchers) watcher.readVersion = await versionOf(path)
     if (isClosed) return
     const error = await logReload(() => node.reload(), paths.join(' and '), log)
-    if (!isUnreadable(error)) return
-    clearTimeout(timer)
-    timer = setTimeout(() => void reload(), READ_AGAIN_MS).unref()
+    // A change that is already waiting is read sooner.
+    if (isUnreadable(error) && timer === undefined && !isClosed) reloadAfter(READ_AGAIN_MS)
   }
-  const watchers = paths.map((path) => {
-    return new FileWatcher(path, {
-      versionOf,
-      readVersion: read.get(path),
-      // A signal may have made the node read it already.
-      onVersion: (version) => version !== read.get(path) && void reload(),
-      onUnwatched: (error) => logWatchError(log, path, error),
-    })
-  })
   const close = () => {
     isClosed = true
-    for (const watcher of watchers) watcher.close()
+    clearTimeout(timer)
+    for (const watcher of watchers.values()) watcher.close()
   }
   return { reload, close }
 }

@@ -23,6 +23,9 @@ export interface CredentialFiles {
   readonly certificate?: CertificateFiles | undefined
 }
 
+/** A certificate and its key are written one after the other, and must be read together. */
+const TOGETHER_MS = 500
+
 const TOKEN_LISTENERS = ['admin', 'data', 'redis'] as const
 type TokenListener = (typeof TOKEN_LISTENERS)[number]
 
@@ -38,6 +41,7 @@ export class Credentials {
   readonly #tokens = new Map<TokenListener, BearerTokens>()
   readonly #onTokensRenewed: (() => void)[] = []
   #watchers: readonly FileWatcher[] = []
+  #timer: NodeJS.Timeout | undefined
   #certificate: Certificate | undefined
   #renewal: Promise<void> = Promise.resolve()
 
@@ -48,9 +52,9 @@ export class Credentials {
     const versions = await Promise.all(paths.map(fileVersionOf))
     for (const listener of TOKEN_LISTENERS) await credentials.#readTokens(listener)
     await credentials.#readCertificate()
-    const onVersion = () => void credentials.renew()
+    const onChange = () => credentials.#renewSoon()
     credentials.#watchers = paths.map(
-      (path, at) => new FileWatcher(path, { readVersion: versions[at], onVersion }),
+      (path, at) => new FileWatcher(path, { readVersion: versions[at], onChange }),
     )
     return credentials
   }
@@ -100,7 +104,13 @@ export class Credentials {
 
   close(): void {
     for (const watcher of this.#watchers) watcher.close()
+    clearTimeout(this.#timer)
     this.#servers.clear()
+  }
+
+  #renewSoon(): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => void this.renew(), TOGETHER_MS).unref()
   }
 
   #paths(): string[] {

@@ -59,7 +59,7 @@ export class KeyringReloader {
     this.#applyToReservations()
     if (path === undefined) return
     // It also reads the first version: the file may have changed while the node was opening its port.
-    this.#watcher = new FileWatcher(path, { onVersion: () => void this.reload() })
+    this.#watcher = new FileWatcher(path, { onChange: () => void this.reload() })
   }
 
   get status(): KeyringStatus {

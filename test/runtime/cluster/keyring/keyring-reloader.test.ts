@@ -74,6 +74,7 @@ test('a node notices a new link to the folder of its file, as Kubernetes makes i
   await node.renewCredentials()
   symlinkSync('..2', mounted('..next'))
   renameSync(mounted('..next'), mounted('..data'))
+  rmSync(mounted('..1'), { recursive: true })
   await expect.poll(async () => (await keyring())?.keys).toHaveLength(2)
 })
 
