@@ -9,6 +9,12 @@ export const POD_NETWORK = '10.60.0.0/16'
 export const SERVICE_NETWORK = '10.70.0.0/16'
 export const PAUSE_IMAGE = 'pause:local'
 
+/**
+ * Sixteen times the default, for both versions of control groups. A real control plane has machines of its own.
+ * Here each of its threads would otherwise get as much processor time as all pods of a machine together.
+ */
+const POD_WEIGHTS = { 'cpu.shares': 16_384, 'cpu.weight': 1_600 }
+
 /** The kubelet insists on these settings of the kernel. It reads them from files of its own. */
 const KERNEL_SETTINGS = {
   'kernel/keys/root_maxbytes': 25_000_000,
@@ -71,6 +77,9 @@ export class Machine {
       for (const file of ['cpuset.cpus', 'cpuset.mems']) {
         const inherited = join(group, '..', file)
         if (existsSync(inherited)) writeFileSync(join(group, file), readFileSync(inherited))
+      }
+      for (const [file, weight] of Object.entries(POD_WEIGHTS)) {
+        if (existsSync(join(group, file))) writeFileSync(join(group, file), `${weight}`)
       }
     }
     for (const name of ['lib', 'log', 'cni']) {
