@@ -14,5 +14,9 @@ it.each([
     }
     expect(parser.condition).toBe(condition)
   })
-  expect(ms).toBeLessThan(1_000)
+  // Fresh memory costs several times as much on a busy virtual machine. Keeping all chunks copies 30 times as much.
+  const copyMs = await processorMs(() => {
+    for (let left = 200; left > 0; left--) Buffer.concat([chunk, chunk, chunk])
+  })
+  expect(ms).toBeLessThan(Math.max(1_000, 5 * copyMs))
 })
