@@ -141,10 +141,11 @@ export default defineConfig(({ mode }) => {
     // The simulator makes many objects that do not live long.
     execArgv: ['--max-semi-space-size=64', ...(mode === 'quick' ? LESS_OPTIMISING : [])],
   }
-  // More files at a time than there are cores, because many tests wait.
+  // More files at a time than there are cores, because many tests wait. A slow test starts several
+  // processes. With more such files, the nodes of a slow machine miss their deadlines.
   const parallel = {
     ...patient,
-    maxWorkers: availableParallelism() + (mode === 'slow' ? 3 : 2),
+    maxWorkers: availableParallelism() + (mode === 'slow' ? 1 : 2),
     sequence: { groupOrder: 2 },
   }
   /** Real processes run `dist/`, which is built first. */
