@@ -24,7 +24,9 @@ import { folderOfTest } from '../support/temporary-folder.ts'
 const nodes = nodesToClose()
 const PATIENT = { timeout: PATIENCE_MS }
 const rulesOf = (name: string) => [{ name, limits: [{ rate: '5/d' }] }]
-const OPTIONS = { rules: rulesOf('first'), cluster: { listen: ['127.0.0.1:0'] } }
+/** On a busy machine, a fallback would decide for an owner that is only late. */
+const CLUSTER = { listen: ['127.0.0.1:0'], forwardTimeoutMs: 2_000 }
+const OPTIONS = { rules: rulesOf('first'), cluster: CLUSTER }
 const CALLER_RULES = [
   ...rulesOf('first'),
   { name: 'envoy', match: { domain: 'shop' }, key: '{descriptor.user}', limits: [{ rate: '5/d' }] },
@@ -122,6 +124,8 @@ test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
       () => isAllowed('blocked'),
     ]
     let isOver = false
+    // On a machine of any speed, the keys are used up before the clock is corrected.
+    expect(await countUntil(() => true, calls)).toEqual([5, 5, 5, 5, 0])
     const counts = countUntil(() => isOver, calls)
     await setTimeout(200)
     setWallClock(0)
@@ -129,7 +133,7 @@ test.each([11_000, 365 * DAY_MS, -30 * DAY_MS])(
     await expect.poll(() => activeMembers(peer) + activeMembers(node), PATIENT).toBe(4)
     await setTimeout(200)
     isOver = true
-    expect(await counts).toEqual([5, 5, 5, 5, 0])
+    expect(await counts).toEqual([0, 0, 0, 0, 0])
     expect(
       (await fetchJson<{ members: unknown[] }>(`${adminUrl}/api/v1/cluster`)).members,
     ).toHaveLength(2)

@@ -169,3 +169,19 @@ describe('a cluster keeps its counts and debts while its nodes are replaced', ()
     expect(cluster.check(n3, { key: 'new' })).toMatchObject({ allowed: true, consistency: 'exact' })
   })
 })
+
+test('a node that is refused for its clock repeats the last refusals when it loses its peers', () => {
+  const rules = rulesOf(per(DAY_MS)).map((rule): Rule => ({ ...rule, onPartition: 'fair' }))
+  const cluster = settledCluster({ nodes: 2, rules })
+  cluster.clockOffsetsMs.set(n3, 365 * DAY_MS)
+  cluster.start(n3)
+  cluster.advance(2_000)
+  expect(cluster.node(n3).replica.refusals.isRefused).toBe(true)
+  // By its time, the counts in the replies have expired.
+  expect(mostAdmitted(cluster, n3)).toBe(LIMIT)
+  cluster.network.isolate(n3)
+  for (const peer of [n1, n2]) cluster.hangUp(n3, peer)
+  // The cached refusals end.
+  cluster.advance(1_000)
+  expect(mostAdmitted(cluster, n3)).toBe(0)
+})
