@@ -173,6 +173,8 @@ export class FetchPool implements RequestPool {
       'content-type': 'application/json',
       'weir-timeout-ms': `${timeoutMs}`,
     }
+    // The `fetch` of Node sends it, too. Without it, Deno looks like a browser once a proxy adds `Connection`.
+    if ('Deno' in globalThis) headers['sec-fetch-mode'] = 'cors'
     if (this.#token !== undefined) headers.authorization = `Bearer ${this.#token}`
     if (priority !== undefined) headers[PRIORITY_HEADER] = priority
     if (isHeld) headers['weir-wait'] = 'true'
