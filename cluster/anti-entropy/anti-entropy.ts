@@ -27,6 +27,7 @@ import {
   LARGE_RESYNC_INTERVAL_MS,
   LATE_SCAN_REST_MS,
   REPAIR_JOBS_MAX,
+  SETTLED_RING_MS,
 } from './resource-limits.ts'
 
 /** A repair in progress. Each tick sends a bounded number of rows. */
@@ -327,7 +328,7 @@ export class AntiEntropy {
   #scanRestMs(nowMs: number): number {
     const membership = this.#membership
     const hasJoiner = membership.self.state === 'joining' || membership.joiningPeers().length > 0
-    const isAfterChange = nowMs - membership.ringChangedMs < CALM_ANTI_ENTROPY_INTERVAL_MS
+    const isAfterChange = nowMs - membership.ringChangedMs < SETTLED_RING_MS
     return this.#isLate(nowMs) && isAfterChange && !hasJoiner ? LATE_SCAN_REST_MS : 0
   }
 
@@ -341,11 +342,11 @@ export class AntiEntropy {
   }
 
   #skipsRound(nowMs: number): boolean {
-    const sinceMs = nowMs - CALM_ANTI_ENTROPY_INTERVAL_MS
-    const { ringChangedMs } = this.#membership
+    const ringAgeMs = nowMs - this.#membership.ringChangedMs
     // Until all hand-overs have ended, a round would only repeat what they send.
-    const mayWait = ringChangedMs < sinceMs || nowMs - ringChangedMs < HAND_OVER_MS_MAX
-    return mayWait && !this.#replicaSets.needsBroadcasts && this.#lastRoundMs > sinceMs
+    const mayWait = ringAgeMs > SETTLED_RING_MS || ringAgeMs < HAND_OVER_MS_MAX
+    const isRecent = nowMs - this.#lastRoundMs < CALM_ANTI_ENTROPY_INTERVAL_MS
+    return mayWait && isRecent && !this.#replicaSets.needsBroadcasts
   }
 
   #syncAgain(nowMs: number): void {

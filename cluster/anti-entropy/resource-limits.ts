@@ -14,11 +14,13 @@ export const COMPARISON_INTERVAL_MS = 500
 export const LATE_SCAN_REST_MS = 2_000
 /** Time between two anti-entropy rounds, each with the next replica. */
 export const ANTI_ENTROPY_INTERVAL_MS = 5_000
+/** Counts have found their replicas this long after a change of the ring. */
+export const SETTLED_RING_MS = 30_000
 /**
- * The same if all counts travel on links, and the ring has not changed for this time. A link loses nothing
- * unnoticed, and each round of a large cluster reads all keys at both nodes.
+ * The time between two rounds from then on, if all counts travel on links. A link loses nothing unnoticed,
+ * and each round of a large cluster reads all keys at both nodes.
  */
-export const CALM_ANTI_ENTROPY_INTERVAL_MS = 30_000
+export const CALM_ANTI_ENTROPY_INTERVAL_MS = 120_000
 /** While a node computes the digests for a joiner, it shows this often that it is at work. */
 export const JOIN_PROGRESS_MS = 1_000
 /**
