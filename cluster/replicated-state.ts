@@ -119,6 +119,9 @@ export interface ReplicatedState {
   sweep(rowsMax: number, nowMs: number, reachesAll?: boolean, share?: number): void
 }
 
+/** Whether a recipient gets a key in a later round. Without `hashHi`: the keys that already wait for it. */
+export type Defers = (recipient: Recipient, hashHi?: number) => boolean
+
 /** The counts that this node has written and not gossiped yet. */
 export interface DeltaState {
   /**
@@ -140,10 +143,10 @@ export interface DeltaState {
     sinceMs: number,
     nowMs: number,
     keysMax?: number,
-    defers?: (hashHi: number, recipient: Recipient) => boolean,
+    defers?: Defers,
   ): ReadonlyMap<Recipient, readonly Counts[]>
-  /** The keys that were set aside are the oldest dirty keys again. */
-  resumeDeferred(): void
+  /** The keys that were set aside are the oldest dirty keys again, unless `defers` holds for all that lack them. */
+  resumeDeferred(defers?: Defers): void
   /** Like `takeByRecipient`, for the keys that caused `flushRequested`. The next delta does not repeat them. */
   takeUrgentByRecipient(
     recipientsOf: (hashHi: number) => readonly Recipient[],

@@ -1,6 +1,6 @@
 import type { Counts } from '../../crdt/counts.ts'
 import type { Random } from '../random.ts'
-import type { ReplicatedState } from '../replicated-state.ts'
+import type { Defers, ReplicatedState } from '../replicated-state.ts'
 import type { Recipient } from '../replication/replica-sets.ts'
 import { DELTA_KEYS_PER_TICK, GOSSIP_JITTER } from '../timing.ts'
 
@@ -99,9 +99,9 @@ export class GossipSchedule {
   takeDeltaByRecipient(
     recipientsOf: RecipientsOf,
     nowMs: number,
-    defers?: (hashHi: number, recipient: Recipient) => boolean,
+    defers?: Defers,
   ): CountsByRecipient {
-    this.#advance(nowMs)
+    this.#advance(nowMs, defers)
     const delta = this.#state.deltas.takeByRecipient(
       recipientsOf,
       this.#deltaSinceMs,
@@ -140,9 +140,9 @@ export class GossipSchedule {
     return Math.min(this.#deltaSinceMs, this.#previousRoundMs)
   }
 
-  #advance(nowMs: number): void {
+  #advance(nowMs: number, defers?: Defers): void {
     if (this.isGossipDue(nowMs)) this.#nextGossipMs = nowMs + this.#jitteredIntervalMs()
-    if (!this.isRoundInProgress) this.#state.deltas.resumeDeferred()
+    if (!this.isRoundInProgress) this.#state.deltas.resumeDeferred(defers)
     if (!this.isRoundInProgress && this.#state.dirtyKeys > 0) this.#startRound(nowMs)
     this.#remainingKeys = Math.max(0, this.#remainingKeys - DELTA_KEYS_PER_TICK)
   }

@@ -94,8 +94,8 @@ export class Gossiper {
   #sendCountsToReplicas(isRound: boolean, nowMs: number): void {
     const recipientsOf = (hashHi: number) => this.#replicaSets.recipients(hashHi, nowMs)
     const deltas = isRound
-      ? this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs, (hashHi, recipient) =>
-          this.#recipients.defers(hashHi, recipient, nowMs),
+      ? this.#schedule.takeDeltaByRecipient(recipientsOf, nowMs, (recipient, hashHi) =>
+          this.#recipients.defers(recipient, hashHi, nowMs),
         )
       : this.#schedule.takeUrgentDeltaByRecipient(recipientsOf, nowMs)
     for (const [recipient, delta] of deltas) {

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Recipient } from '../replication/replica-sets.ts'
+import type { Placement } from '../ring/placement.ts'
 
 /**
  * Selects who gets counts in a round of a large cluster. Nearly every peer replicates some keys of this
@@ -15,6 +16,9 @@ export class RoundRecipients {
   #selected: Set<NodeId> | undefined
   #freePlaces = 0
   #waiting = new Set<NodeId>()
+  #lastRing: Placement | undefined
+  /** Whether keys have the replicas of the last round. */
+  #hasSameReplicas = false
 
   constructor(membership: Membership) {
     this.#membership = membership
@@ -25,15 +29,20 @@ export class RoundRecipients {
     this.#selected = turn && new Set(turn)
     this.#freePlaces = turn?.filter((peer) => !this.#waiting.has(peer)).length ?? 0
     this.#waiting = new Set()
+    const { placement } = this.#membership
+    this.#hasSameReplicas =
+      placement === this.#lastRing && this.#membership.joiningPeers().length === 0
+    this.#lastRing = placement
   }
 
-  /** Whether the counts of this key wait for a later round. Call it for the oldest counts first. */
-  defers(hashHi: number, recipient: Recipient, nowMs: number): boolean {
+  /** See `Defers`. Call it for the oldest counts first. */
+  defers(recipient: Recipient, hashHi: number | undefined, nowMs: number): boolean {
     const selected = this.#selected
     if (selected === undefined || recipient === 'all' || selected.has(recipient)) return false
     const { placement, self } = this.#membership
     // An owner needs the counts of a fallback at once.
-    if (placement.owner(hashHi) !== self.id) return false
+    const isOwn = hashHi === undefined ? this.#hasSameReplicas : placement.owner(hashHi) === self.id
+    if (!isOwn) return false
     if (this.#waiting.has(recipient)) return true
     if (!this.#mayWait(recipient, nowMs)) return false
     if (this.#freePlaces > 0) {

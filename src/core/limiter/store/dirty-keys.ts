@@ -14,8 +14,11 @@ export const FLUSH_REQUESTS_MAX = 16_384
 /** Stands in place of the unsent tokens of a key that has requested a flush. */
 const URGENT = 0xffff_ffff
 
-interface Deferral {
-  served: readonly string[]
+export interface Deferral {
+  /** The replicas in the round that has deferred the key. Both lists are empty after a further admission. */
+  replicas: readonly string[]
+  /** Those of them that lack its present counts. */
+  waiting: readonly string[]
   /** The start of the time span of the round that has first deferred the key. */
   readonly sinceMs: number
 }
@@ -86,8 +89,8 @@ export class DirtyKeys {
       if (this.#resumed.size > 0) this.#resumed.delete(key)
     }
     const before = this.#words[at] as number
-    const deferral = this.#deferralOf(key)
-    if (deferral !== undefined) deferral.served = NO_REPLICAS
+    const deferral = this.deferralOf(key)
+    if (deferral !== undefined) deferral.replicas = deferral.waiting = NO_REPLICAS
     const isUrgent = before + tokens > flushTokens
     this.#words[at] = isUrgent ? URGENT : before + tokens
     if (isUrgent && before !== URGENT) this.#requestFlush(key)
@@ -100,12 +103,7 @@ export class DirtyKeys {
 
   /** The time of the oldest count of a key that may be unsent, if earlier rounds cover all before `sinceMs`. */
   unsentSinceMs(key: number, sinceMs: number): number {
-    return Math.max(0, Math.min(sinceMs, this.#deferralOf(key)?.sinceMs ?? sinceMs) - this.#lateMs)
-  }
-
-  /** The replicas that have got the present counts of a key in earlier rounds. */
-  servedReplicas(key: number): readonly string[] {
-    return this.#deferralOf(key)?.served ?? NO_REPLICAS
+    return Math.max(0, Math.min(sinceMs, this.deferralOf(key)?.sinceMs ?? sinceMs) - this.#lateMs)
   }
 
   /** Whether a key that was just taken had requested an early flush. */
@@ -117,29 +115,36 @@ export class DirtyKeys {
    * Sets a key aside that was just taken. It keeps its unsent tokens, so it becomes urgent as early as if
    * no replica had got it.
    */
-  defer(key: number, served: readonly string[], sinceMs: number): void {
+  defer(key: number, deferral: Deferral): void {
     this.#table.setFlag(key, DIRTY | QUEUED)
-    this.#deferred.set(key, { served, sinceMs: this.#resumed.get(key)?.sinceMs ?? sinceMs })
+    this.#deferred.set(key, deferral)
   }
 
-  /** Puts the deferred keys at the front of the queue. */
-  resume(): void {
+  /** Puts the deferred keys at the front of the queue, except those whose replicas all go on waiting. */
+  resume(goesOnWaiting?: (replica: string) => boolean): void {
     if (this.#deferred.size + this.#resumed.size === 0) return
     const queue = this.#queue
     const later = queue.size
-    for (const key of this.#deferred.keys()) queue.push(key)
+    const resumed = new Map<number, Deferral>()
+    this.#deferred.forEach((deferral, key) => {
+      const { waiting } = deferral
+      if (goesOnWaiting && waiting.length > 0 && waiting.every(goesOnWaiting)) return
+      this.#deferred.delete(key)
+      resumed.set(key, deferral)
+      queue.push(key)
+    })
     for (let left = later; left > 0; left--) {
       const key = queue.shift()
       queue.push(key)
       // A round that has not ended still has resumed keys.
       const deferral = this.#resumed.get(key)
-      if (deferral !== undefined) this.#deferred.set(key, deferral)
+      if (deferral !== undefined) resumed.set(key, deferral)
     }
-    this.#resumed = this.#deferred
-    this.#deferred = new Map()
+    this.#resumed = resumed
   }
 
-  #deferralOf(key: number): Deferral | undefined {
+  /** Undefined unless an earlier round has deferred the key. */
+  deferralOf(key: number): Deferral | undefined {
     if (this.#deferred.size + this.#resumed.size === 0) return undefined
     return this.#deferred.get(key) ?? this.#resumed.get(key)
   }

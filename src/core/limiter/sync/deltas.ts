@@ -1,4 +1,5 @@
 import type { Counts } from '../../../../crdt/counts.ts'
+import type { Deferral } from '../store/dirty-keys.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { RuleState } from '../tables/rule-state.ts'
 import { type NewWriter, writeByRecipient } from './counts-writer.ts'
@@ -41,7 +42,7 @@ export class Deltas {
     sinceMs: number,
     nowMs: number,
     keysMax = Number.POSITIVE_INFINITY,
-    defers?: (hashHi: number, recipient: Recipient) => boolean,
+    defers?: (recipient: Recipient, hashHi: number) => boolean,
   ): Map<Recipient, Counts[]> {
     return writeByRecipient<Recipient>(this.#newWriter, nowMs, (writerOf) => {
       this.#takeDirtyKeys(keysMax, (store, key) => {
@@ -49,24 +50,24 @@ export class Deltas {
         const hi = table.hi(key)
         // Weir's own rules record resets and slots, whose urgency no burst describes.
         const mayWait = !dirtyKeys.isUrgent(key) && !this.#tables.isInternal(tableName)
-        const recipients = recipientsOf(hi)
-        const earlier = dirtyKeys.servedReplicas(key)
-        const served: Recipient[] = []
-        for (let at = 0; at < recipients.length; at++) {
-          const recipient = recipients[at] as Recipient
-          if (recipient !== this.#self && !earlier.includes(recipient)) {
-            if (mayWait && defers?.(hi, recipient)) continue
-            writerOf(recipient).addOwnRows(store, key, sinceMs)
-          }
-          served.push(recipient)
+        const replicas = recipientsOf(hi)
+        const earlier = dirtyKeys.deferralOf(key)
+        let waiting: readonly Recipient[] | undefined
+        for (let at = 0; at < replicas.length; at++) {
+          const replica = replicas[at] as Recipient
+          if (replica === this.#self || (earlier && hasServed(earlier, replica))) continue
+          if (!mayWait || !defers?.(replica, hi)) writerOf(replica).addOwnRows(store, key, sinceMs)
+          else waiting = waiting ? waiting.concat(replica) : [replica]
         }
-        if (served.length < recipients.length) dirtyKeys.defer(key, served, sinceMs)
+        if (waiting)
+          dirtyKeys.defer(key, { replicas, waiting, sinceMs: earlier?.sinceMs ?? sinceMs })
       })
     })
   }
 
-  resumeDeferred(): void {
-    for (const { store } of this.#allTables()) store.dirtyKeys.resume()
+  resumeDeferred<Recipient extends string>(defers?: (recipient: Recipient) => boolean): void {
+    const goesOnWaiting = defers && ((replica: string) => defers(replica as Recipient))
+    for (const { store } of this.#allTables()) store.dirtyKeys.resume(goesOnWaiting)
   }
 
   takeUrgentByRecipient<Recipient extends string>(
@@ -109,4 +110,8 @@ export class Deltas {
     const former = this.#tables.former()
     return former.length === 0 ? this.#tables.present() : [...former, ...this.#tables.present()]
   }
+}
+
+function hasServed({ replicas, waiting }: Deferral, replica: string): boolean {
+  return replicas.includes(replica) && !waiting.includes(replica)
 }
