@@ -63,7 +63,7 @@ function prepare(
   if (state.isFair && action === 'check' && cost > 0) {
     const heard = heardRefusals.isEmpty ? undefined : heardRefusals
     const refusal = heard?.refusalOf(state, key, nowMs)
-    if (refusal !== undefined && lacksCounts(replica, key, nowMs)) return refusal
+    if (refusal !== undefined && needsHeardRefusal(replica, key, nowMs)) return refusal
     const forMs = check.atLimitForMs ?? heard?.atLimitForMs(state, key, nowMs)
     if (forMs !== undefined) adoptRefusal(state, key, nowMs + forMs, share.limit, nowMs)
   } else if (action === 'reset' || action === 'refund') heardRefusals.remove(keyId(key))
@@ -114,6 +114,10 @@ function record(
 }
 
 /** A node that has never been in the ring may be refused for a clock by which all counts have expired. */
-function lacksCounts({ membership, replicaSets }: Replica, key: KeyHash, nowMs: number): boolean {
+function needsHeardRefusal(
+  { membership, replicaSets }: Replica,
+  key: KeyHash,
+  nowMs: number,
+): boolean {
   return !membership.hasJoined(membership.self.id) || !replicaSets.hasCounts(key.hi, nowMs)
 }

@@ -62,7 +62,8 @@ export class OvershootSync implements OvershootPeers {
   readonly #peers = new Map<NodeId, OvershootPeer>()
   readonly #hurriedPeers = new Set<NodeId>()
   readonly #unbooked: { peer: OvershootPeer; message: OvershootSyncMessage; sentMs: number }[] = []
-  #unbookedReports = 0
+  /** The low word of the key of each report in them. */
+  readonly #unbookedKeys: number[] = []
   #own: OwnState
   #progress: Progress = 'reporting'
   /** Room that a member has made counts for a seat from this epoch on. */
@@ -273,10 +274,10 @@ export class OvershootSync implements OvershootPeers {
       if (this.#lister.rumours.add(id, sentMs - ageMs)) this.#reports.reportSoon(id)
     this.#histories.receive(from, message, sentMs, nowMs)
     this.#unbooked.push({ peer, message, sentMs })
-    this.#unbookedReports += message.reports.length
+    for (const { hashLo } of message.reports) this.#unbookedKeys.push(hashLo | 0)
     const { membership, tickSchedule } = this.#replica
     const mayWait =
-      this.#unbookedReports <= UNBOOKED_REPORTS_MAX &&
+      this.#unbookedKeys.length <= UNBOOKED_REPORTS_MAX &&
       this.#unbooked.length <= UNBOOKED_REPORTS_MAX &&
       message.stage === 'permitting' &&
       membership.mode.isLarge &&
@@ -293,7 +294,7 @@ export class OvershootSync implements OvershootPeers {
    */
   bookReports(nowMs: number): void {
     if (this.#unbooked.length === 0) return
-    this.#unbookedReports = 0
+    this.#unbookedKeys.length = 0
     for (const { peer, message, sentMs } of this.#unbooked.splice(0)) {
       peer.incoming.receive(message, (report) => {
         const { rule, hashHi: hi, hashLo: lo, cost, ageMs, billingDay } = report
@@ -306,8 +307,7 @@ export class OvershootSync implements OvershootPeers {
   }
 
   bookReportsOf({ lo }: KeyHash, nowMs: number): void {
-    for (const { message } of this.#unbooked)
-      for (const { hashLo } of message.reports) if (hashLo === lo) this.bookReports(nowMs)
+    if (this.#unbookedKeys.includes(lo | 0)) this.bookReports(nowMs)
   }
 
   // Sending. A message usually waits for a carrier: another message to its peer, with which it shares a write.
@@ -345,11 +345,13 @@ export class OvershootSync implements OvershootPeers {
   }
 
   #isCarrier(to: NodeId, message: Message, nowMs: number): boolean {
-    if (this.#needsOnlyReports(to)) return false
-    // A silent peer may be dead. Only reports that it has not got can go to the next owner.
     const peer = this.#peers.get(to)
-    if (peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
-      return false
+    if (!this.#suitsAsCarrier(message, peer) || this.#needsOnlyReports(to)) return false
+    // A silent peer may be dead. Only reports that it has not got can go to the next owner.
+    return !(peer?.outgoing.hasNews && this.#replica.membership.hasMissedHeartbeat(to, nowMs))
+  }
+
+  #suitsAsCarrier(message: Message, peer: OvershootPeer | undefined): boolean {
     switch (message.type) {
       case 'heartbeat':
         return true
