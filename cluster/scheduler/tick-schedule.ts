@@ -157,11 +157,12 @@ export class TickSchedule {
    * later again when all forwarded checks are answered, which is usually long before that tick.
    */
   nextMs(nowMs: number): number {
-    const { state, keyQueues } = this.#dependencies
+    const { state, keyQueues, budget } = this.#dependencies
     const hasNews =
       this.mayHaveWork ||
       nowMs < this.busyUntilMs ||
       state.flushRequested ||
+      budget.isInUse ||
       keyQueues.routedCount > 0
     if (hasNews && this.#unhurriedMs > nowMs + TICK_MS) {
       this.#unhurriedMs = Math.min(this.#unhurriedMs, this.#findNext(nowMs))

@@ -82,3 +82,13 @@ test('a change that brings work wakes a calm node', () => {
   node.leave(cluster.nowMs)
   expect(replica.nextTickMs(cluster.nowMs)).toBe(cluster.nowMs + TICK_MS)
 })
+
+test('a calm node that scans a table does not rest between the steps', () => {
+  const { cluster, node } = startCalm()
+  cluster.advance(1_000)
+  const { replica } = node
+  expect(replica.nextTickMs(cluster.nowMs)).toBeGreaterThan(cluster.nowMs + TICK_MS)
+  // Like the compactor and the list of near keys, after the tick of the replica.
+  replica.budget.take('compaction', cluster.nowMs)
+  expect(replica.nextTickMs(cluster.nowMs)).toBe(cluster.nowMs + TICK_MS)
+})
