@@ -1,7 +1,7 @@
 import type { NodeId } from '../../crdt/node-id.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Recipient } from '../replication/replica-sets.ts'
-import type { Placement } from '../ring/placement.ts'
+import { turnMsMax } from '../timing.ts'
 
 /**
  * Selects who gets counts in a round of a large cluster. Nearly every peer replicates some keys of this
@@ -16,9 +16,6 @@ export class RoundRecipients {
   #selected: Set<NodeId> | undefined
   #freePlaces = 0
   #waiting = new Set<NodeId>()
-  #lastRing: Placement | undefined
-  /** Whether keys have the replicas of the last round. */
-  #hasSameReplicas = false
 
   constructor(membership: Membership) {
     this.#membership = membership
@@ -29,10 +26,6 @@ export class RoundRecipients {
     this.#selected = turn && new Set(turn)
     this.#freePlaces = turn?.filter((peer) => !this.#waiting.has(peer)).length ?? 0
     this.#waiting = new Set()
-    const { placement } = this.#membership
-    this.#hasSameReplicas =
-      placement === this.#lastRing && this.#membership.joiningPeers().length === 0
-    this.#lastRing = placement
   }
 
   /** See `Defers`. Call it for the oldest counts first. */
@@ -41,7 +34,8 @@ export class RoundRecipients {
     if (selected === undefined || recipient === 'all' || selected.has(recipient)) return false
     const { placement, self } = this.#membership
     // An owner needs the counts of a fallback at once.
-    const isOwn = hashHi === undefined ? this.#hasSameReplicas : placement.owner(hashHi) === self.id
+    const isOwn =
+      hashHi === undefined ? this.#isSettled(nowMs) : placement.owner(hashHi) === self.id
     if (!isOwn) return false
     if (this.#waiting.has(recipient)) return true
     if (!this.#mayWait(recipient, nowMs)) return false
@@ -52,6 +46,13 @@ export class RoundRecipients {
     }
     this.#waiting.add(recipient)
     return true
+  }
+
+  /** Whether the keys that wait still have the replicas for which they wait. */
+  #isSettled(nowMs: number): boolean {
+    const { ringChangedMs, gossipIntervalMs, placement } = this.#membership
+    const hasRested = nowMs - ringChangedMs > turnMsMax(gossipIntervalMs, placement.members.length)
+    return hasRested && this.#membership.joiningPeers().length === 0
   }
 
   /** A joiner needs counts at once, and a silent peer has no turn. */
