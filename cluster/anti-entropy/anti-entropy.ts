@@ -83,8 +83,8 @@ export interface AntiEntropyDependencies {
  *     B → A  repair ... last   B's entries in the buckets that differ, and a request for A's
  *     A → B  repair ... last   A's entries
  *
- * Every `ANTI_ENTROPY_INTERVAL_MS`, a node compares sealed slices, which no longer change, with the
- * next peer. It compares everything whenever a link opens; this is also how a joining node gets its
+ * In each interval, which is longer while it is calm, a node compares sealed slices, which no longer change,
+ * with the next peer. It compares everything whenever a link opens; this is also how a joining node gets its
  * state. With partial replication, two nodes compare only entries that concern both. All nodes
  * compare everything with each other after a change of the ring: see `ReplicaSets.takeRingChanged`.
  * In a large cluster they do it with a few peers at a time.

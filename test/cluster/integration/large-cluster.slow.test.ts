@@ -1,4 +1,9 @@
 import { describe, expect, test, vi } from 'vitest'
+import {
+  ANTI_ENTROPY_INTERVAL_MS,
+  CALM_ANTI_ENTROPY_INTERVAL_MS,
+  SETTLED_RING_MS,
+} from '../../../cluster/anti-entropy/resource-limits.ts'
 import { HAND_OVER_TURNS_MS_MAX } from '../../../cluster/hand-over/turns.ts'
 import { FORWARD_TIMEOUT_MS_MAX } from '../../../cluster/routing/resource-limits.ts'
 import { turnMsMax } from '../../../cluster/timing.ts'
@@ -296,4 +301,13 @@ test('an urgent count goes to the replicas of its key at once, and the counts of
   expect(new Set(others.map(copiesOf))).toEqual(new Set([1]))
   cluster.advance(turnMsMax(500, cluster.ids.length))
   expect(new Set(others.map(copiesOf))).toEqual(new Set([3]))
+})
+
+test('a calm node begins a comparison every two minutes', () => {
+  const cluster = usedCluster({ nodes: 9 })
+  cluster.advance(SETTLED_RING_MS)
+  const digests = vi.spyOn(cluster.node(n1).limiter, 'digest')
+  cluster.advance(CALM_ANTI_ENTROPY_INTERVAL_MS + ANTI_ENTROPY_INTERVAL_MS)
+  // It also computes digests to answer those of a peer, which are the third argument.
+  expect(digests.mock.calls.filter(([, , ofPeer]) => ofPeer === undefined)).toHaveLength(1)
 })
