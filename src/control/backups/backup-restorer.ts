@@ -87,19 +87,12 @@ export class BackupRestorer {
     await survey.retry(waitMs, () => survey.take())
     this.#assertSameHashes(backup)
 
-    let report = NOTHING_RESTORED
-    for (const { content } of records.filter(({ type }) => type === 'limits')) {
-      const writes = await pacer.run(() => decodeLimits(content).filter(isLimitOrRemoval))
-      for (let at = 0; at < writes.length; at += RESTORED_WRITES_MAX) {
-        const limits = await this.#restoreLimits(writes.slice(at, at + RESTORED_WRITES_MAX), waitMs)
-        report = addReports(report, { limits, dropped: [] })
-      }
-    }
+    const limits = await this.#restoreLimits(records, waitMs)
     const counts = records.filter(({ type }) => type === 'counts')
     const dropped = await survey.retry(waitMs, () => this.#restoreCounts(counts, backup))
     if (records.some(({ type }) => type === 'limits' || type === 'counts'))
       this.#record(backup, dropped)
-    return { backup, limits: report.limits, dropped }
+    return { backup, limits, dropped }
   }
 
   /** All parts of a backup give the same event, which the timeline keeps once. */
@@ -135,21 +128,38 @@ export class BackupRestorer {
   }
 
   async #restoreLimits(
-    writes: readonly EntryWrite[],
+    records: readonly BackupRecord[],
     waitMs: number,
   ): Promise<RestoreReport['limits']> {
-    const { limits, survey, pacer } = this.#dependencies
+    const { limits, pacer } = this.#dependencies
     const isNew = ({ id, value }: EntryWrite) => value !== null && !limits.store.get(id)?.value
-    const added = await pacer.run(() => writes.filter(isNew))
+    const added: EntryWrite[][] = []
+    let report = NOTHING_RESTORED
+    try {
+      for (const { content } of records.filter(({ type }) => type === 'limits')) {
+        const writes = await pacer.run(() => decodeLimits(content).filter(isLimitOrRemoval))
+        for (let at = 0; at < writes.length; at += RESTORED_WRITES_MAX) {
+          const batch = writes.slice(at, at + RESTORED_WRITES_MAX)
+          added.push(await pacer.run(() => batch.filter(isNew)))
+          report = addReports(report, { limits: await this.#write(batch, waitMs), dropped: [] })
+        }
+      }
+    } finally {
+      // Not after each batch, which would wait for new rules each time. For a repeated restore, no limit is new.
+      for (const batch of added) await this.#carryUseOfTiers(batch)
+    }
+    return report.limits
+  }
+
+  #write(writes: readonly EntryWrite[], waitMs: number): Promise<RestoreReport['limits']> {
+    const { limits, survey, pacer } = this.#dependencies
     let first: RestoreReport['limits'] | undefined
-    const counted = await survey.retry(waitMs, async () => {
+    return survey.retry(waitMs, async () => {
       const { missing, ...entries } = await pacer.run(() => limits.store.restore(writes))
       first ??= entries
       if (missing.length > 0) throw noAnswerError(missing)
       return first
     })
-    await this.#carryUseOfTiers(added)
-    return counted
   }
 
   /**

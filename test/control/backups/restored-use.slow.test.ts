@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { verifyBackup } from '../../../src/control/backups/backup-format.ts'
+import { RESTORED_WRITES_MAX } from '../../../src/control/store/entry-store.ts'
 import { DisklessCluster } from '../../support/backups/diskless-cluster.ts'
 import { API, DAY_MS, KEYS, QUOTA, quotaRules } from '../../support/backups/quotas.ts'
 
@@ -205,4 +206,18 @@ test('a backup warns that it lacks the counts of a missing rule, until the rule 
   ])
   expect(await warningsWith(rules)).toEqual([])
   expect(await cluster.remaining(KEYS, PRO)).toEqual([900])
+})
+
+test('a restore writes all limits before it waits for the rules that follow from them', async () => {
+  const cluster = await DisklessCluster.start(1, { rules: quotaRules() })
+  for (let at = 0; at <= RESTORED_WRITES_MAX; at++)
+    await cluster.setLimits({ ...API, key: `*@acme${at}.example`, limits: OWN_LIMITS })
+  const backup = await cluster.backup()
+  await cluster.startAnew(1)
+  const { limits } = cluster.first.control
+  const [write, wait] = [vi.spyOn(limits.store, 'restore'), vi.spyOn(limits, 'settled')]
+  await cluster.restore(backup, { partBytes: backup.length })
+  const [first = 0, second = 0] = write.mock.invocationCallOrder
+  expect(second).toBeGreaterThan(first)
+  expect(wait.mock.invocationCallOrder.filter((call) => call > first && call < second)).toEqual([])
 })
