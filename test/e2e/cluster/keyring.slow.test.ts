@@ -11,10 +11,10 @@ import { example } from '../../support/manual/page-examples.ts'
 import { PATIENCE_MS } from '../../support/patience.ts'
 import {
   Customers,
+  EXACT_SUMS,
   eventsOf,
   expectRefused,
   expectUsed,
-  HASHED_LIMITS,
   hasNoLinks,
   keepSecret,
   QUOTA_RULES,
@@ -41,7 +41,7 @@ function watchPeers(nodes: readonly RealNode[], event: string): () => string[] {
 }
 
 test('running nodes follow the steps of the manual, and keep all counts and links', async () => {
-  const cluster = await clusterOfTest(3, QUOTA_RULES, HASHED_LIMITS)
+  const cluster = await clusterOfTest(3, QUOTA_RULES, EXACT_SUMS)
   const nodes = cluster.live
   const [first] = nodes as [RealNode]
   const oldSecret = keepSecret(cluster, 'old.key')
@@ -67,7 +67,7 @@ test('running nodes follow the steps of the manual, and keep all counts and link
 
 if (runsAllCases()) {
   test('a linked node that has only the removed key is cut off, and the others stay linked', async () => {
-    const cluster = await clusterOfTest(4, QUOTA_RULES, HASHED_LIMITS)
+    const cluster = await clusterOfTest(4, QUOTA_RULES, EXACT_SUMS)
     const nodes = cluster.live
     const [first] = nodes as [RealNode]
     const holder = await cluster.launch('holder', first.peer, keepSecret(cluster, 'old.key'))

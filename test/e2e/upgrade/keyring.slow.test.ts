@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import {
   Customers,
+  EXACT_SUMS,
   expectUsed,
-  HASHED_LIMITS,
   QUOTA_RULES,
   STEPS,
   saveSecretAs,
@@ -24,8 +24,8 @@ test('the key of a cluster of two releases changes, and all counts stay', async 
   const { secretFile } = cluster
   // Each byte of this file has an effect on the hashes and on the ids of reservations.
   writeFileSync(secretFile, readFileSync(secretFile, 'utf8').replaceAll('\n', '\r\n'))
-  const old = await cluster.launch('old', [], HASHED_LIMITS, releasedCommand())
-  const current = await cluster.launch('new', old.peer, HASHED_LIMITS)
+  const old = await cluster.launch('old', [], EXACT_SUMS, releasedCommand())
+  const current = await cluster.launch('new', old.peer, EXACT_SUMS)
   await cluster.settled(2)
   const customers = await Customers.start(cluster.live)
   for (const step of STEPS) {

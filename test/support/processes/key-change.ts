@@ -6,6 +6,7 @@ import { outputOf } from '../../cli/command-output.ts'
 import { fetchJson } from '../http/json-requests.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import { seededFractions } from '../seeded-fractions.ts'
+import { PATIENT_FORWARDS } from './late-owners.ts'
 import { checkAt } from './node-requests.ts'
 import { clusterOf, type RealCluster, reachedMembers } from './real-cluster.ts'
 import { endNode, type RealNode, within } from './real-node.ts'
@@ -20,6 +21,8 @@ rules:
   - { name: quota, limits: [{ rate: ${QUOTA}/month }] }
 `
 export const HASHED_LIMITS = ['--limit-keys', 'hash']
+/** For `Customers`. A settlement counts twice if its owner is late, as on a busy machine. */
+export const EXACT_SUMS = [...HASHED_LIMITS, ...PATIENT_FORWARDS]
 const CUSTOMERS = Array.from({ length: 12 }, (_, at) => `customer-${at}`)
 const USED_BEFORE = 5_000
 const PAUSE_MS = 10
