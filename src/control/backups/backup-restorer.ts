@@ -145,7 +145,8 @@ export class BackupRestorer {
         }
       }
     } finally {
-      // Not after each batch, which would wait for new rules each time. For a repeated restore, no limit is new.
+      // Each carry waits for new rules, so all writes come first. It also runs after a failure,
+      // because a second restore would find these limits stored and skip them.
       for (const batch of added) await this.#carryUseOfTiers(batch)
     }
     return report.limits

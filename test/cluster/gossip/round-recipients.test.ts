@@ -8,7 +8,7 @@ function createRounds() {
   const membership = tableOf(memberRecord(n2), memberRecord(n3))
   for (const id of [n2, n3]) membership.onLinkUp(id, NOW_MS)
   const recipients = new RoundRecipients(membership)
-  /** Whether the keys that wait for n2 are left alone in a round in which nobody has a turn. */
+  /** Starts a round that serves no peer. Returns true if it skips the keys that wait for n2. */
   const goOnWaiting = (nowMs: number) => {
     membership.recordContact(n2, nowMs)
     recipients.startRound([])
