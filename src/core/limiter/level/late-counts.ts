@@ -1,12 +1,12 @@
 import { hasPermits } from '../adjustments/permits.ts'
 import { setWindow } from '../algorithms/first-hit-window.ts'
 import { updateElsewhere } from '../changes/copied-use.ts'
-import { hasDebts, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
+import { hasDebts, lastUseMs, otherRows, type TableRow } from '../changes/use-elsewhere.ts'
 import type { Limit } from '../limit.ts'
 import { ACTING, ESTIMATED } from '../store/key-table.ts'
 import { assumedLevel, type BeforeMerge, estimateRise } from './estimate.ts'
 import { levelAfterReturn } from './refund.ts'
-import { noteLastUse } from './take-over.ts'
+import { noteLastUse, stopDeciding } from './take-over.ts'
 
 /** Updates a decider's bucket when it receives late admissions or credits of other nodes. */
 
@@ -21,6 +21,8 @@ interface LateCounts {
   readonly tokens: number
   /** They were given back. */
   readonly isCredit: boolean
+  /** They were taken beyond the burst. */
+  readonly isDebt?: boolean
   /** Holders of allotments have admitted them during a partition. */
   readonly isOfHolder?: boolean
   /** The newest slice with such tokens, if it is known. */
@@ -125,8 +127,7 @@ export function subtractUncounted(place: TableRow, tokens: number, nowMs: number
  */
 export function applyUseOfPeer(
   source: TableRow,
-  tokens: number,
-  isCredit: boolean,
+  { tokens, isCredit, isDebt }: LateCounts,
   nowMs: number,
 ): void {
   const { table, ruleTables } = source.store
@@ -139,6 +140,11 @@ export function applyUseOfPeer(
   )
   if (acting === undefined) return
   const { store, row } = acting
+  if (isDebt && !isCredit && store.partitionShare(row) === undefined) {
+    // These buckets would pay the debt at their own rate. So the next check starts from the counts.
+    stopDeciding(store, row, nowMs, lastUseMs(store, row, nowMs))
+    return
+  }
   const others = otherRows(ruleTables, store, key)
   const before = store.limits.map((_, index) => beforeMerge(acting, index, nowMs))
   const counted = updateElsewhere(store, row, others, nowMs)

@@ -3,6 +3,7 @@ import { isHistory } from '../algorithms/history.ts'
 import type { Limit } from '../limit.ts'
 import type { KeyStore } from '../store/key-store.ts'
 import type { KeyLimit } from './estimate.ts'
+import { levelWithoutShare } from './share.ts'
 
 /** One limit of a key, as it is before a refund. */
 export interface LimitUse extends KeyLimit {
@@ -23,7 +24,7 @@ export function lowerLevel(use: LimitUse, cost: number, nowMs: number): void {
   if (isHistory(limit)) return
   const units = cost * limit.tokenUnits
   const weight = store.chargedMultiplier(row)
-  const left = Math.min(countedLevel(limit, store, row, index, nowMs), level - units)
+  const left = Math.min(levelWithoutShare(use, nowMs), level - units)
   store.setLevel(row, index, levelAfterReturn(limit, weight, level, units, left), nowMs)
   if (use.isOverfilledBucket) returnExcessFirst(use, level, nowMs)
 }

@@ -15,7 +15,7 @@ import { overlapsRow } from '../store/compaction.ts'
 import { allCreditedTokens, creditedTokens } from '../store/credit.ts'
 import { WORTH_STEP } from '../store/eviction.ts'
 import type { KeyStore } from '../store/key-store.ts'
-import { ACTING, CREDIT, NO_ROW } from '../store/key-table.ts'
+import { ACTING, CREDIT, DEBT, NO_ROW } from '../store/key-table.ts'
 import { reorderKey } from '../store/reorder-counts.ts'
 import { inOrder, type Order, orderBetween } from '../tables/limit-roles.ts'
 import { withoutFutureCounts } from './future-counts.ts'
@@ -138,7 +138,7 @@ export class CountsMerger {
     if (isCredit) this.#onCredit(store.tableName, store.table.hi(key), store.table.lo(key), nowMs)
     else this.#onUse(store.tableName, store.table.hi(key), store.table.lo(key))
     if (!store.table.hasFlag(key, ACTING))
-      applyUseOfPeer({ store, row: key }, tokens, isCredit, nowMs)
+      applyUseOfPeer({ store, row: key }, { tokens, isCredit }, nowMs)
   }
 
   /**
@@ -249,7 +249,8 @@ export class CountsMerger {
     const place = { store: isActing ? store.ofKey(key) : store, row: key }
     const tokens = this.#applyEntry(place, row, block, at, nowMs)
     if (tokens > 0 && !isCredit) this.#onUse(block.rule, store.table.hi(key), store.table.lo(key))
-    if (!isActing && tokens > 0) applyUseOfPeer(place, tokens, isCredit, nowMs)
+    if (!isActing && tokens > 0)
+      applyUseOfPeer(place, { tokens, isCredit, isDebt: store.table.hasFlag(row, DEBT) }, nowMs)
     if (isActing && isCredit && tokens > 0) subtractUncounted(place, tokens, nowMs)
   }
 
