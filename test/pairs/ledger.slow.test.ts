@@ -266,3 +266,51 @@ test.each([
     expect(lines.at(-1)).toContain('83 left')
   },
 )
+
+test('a former fallback takes over a debt that has arisen under other limits', async () => {
+  const free = [{ algorithm: 'sliding-window', rate: '120/30d' }, { rate: '30/s' }] as const
+  const steps: Sequence['steps'] = [
+    { action: 'budget', node: 1, cost: 64 },
+    { action: 'check', node: 1, cost: 2, cut: 1 },
+    { action: 'override', limits },
+    { action: 'budget', node: 1, cost: 38 },
+    { action: 'check', node: 1, cost: 60, cut: 1 },
+  ]
+  const file = { properties: {}, limits: { free, pro: limits }, other: limits }
+  const { wrong, lines } = await play({ key: 'key-747', file, steps }, 530_349_323)
+  expect(wrong).toEqual([])
+  expect(lines.at(-1)).toContain('over_limit by local')
+})
+
+test('a refund after a split pays only its own tokens of a debt from other limits', async () => {
+  const tried = [{ rate: '120/30d' }]
+  const steps: Sequence['steps'] = [
+    { action: 'rollout', node: 0, limits: tried },
+    { action: 'file', limits: tried },
+    { action: 'penalty', node: 2, cost: 292 },
+    { action: 'file', limits },
+    { action: 'refund', node: 1, cost: 6 },
+    { action: 'check', node: 2, cost: 20, cut: 2 },
+    { action: 'refund', node: 0, cost: 12 },
+  ]
+  const free = [{ rate: '240/30d' }]
+  const file = { properties: {}, limits: { free, pro: limits }, other: limits }
+  expect((await play({ key: 'key-705', file, steps }, 530_349_372)).wrong).toEqual([])
+})
+
+test('under `overshoot`, usage under an override shows in the first answer by a tier', async () => {
+  const steps: Sequence['steps'] = [
+    { action: 'check', node: 1, cost: 12 },
+    { action: 'override', limits: [FIRST_HIT] },
+    { action: 'check', node: 0, cost: 3 },
+    { action: 'override' },
+    { action: 'check', node: 2, cost: 3 },
+    { action: 'check', node: 2, cost: 1 },
+  ]
+  const free = [{ ...FIRST_HIT, rate: '120/30d' }]
+  const properties = { overshoot: 12, tier: '{descriptor.plan}' }
+  const file = { properties, limits: { free, pro: limits }, other: limits }
+  const { wrong, lines } = await play({ key: 'key-277', file, steps }, 530_349_385)
+  expect(wrong).toEqual([])
+  expect(lines.at(-1)).toContain('by at_once, 101 left')
+})

@@ -74,6 +74,8 @@ export class KeyOwners {
     const owner = this.#ownerOf(request.key)
     if (owner === 'self') this.raiseHere([request])
     if (owner === undefined || owner === 'self') return owner === 'self'
+    if (hasSources(request))
+      this.#host.core.overshoot.onCarriedUse(request.key.counter, request.key.hash)
     let batch = this.#batches.get(owner)
     if (batch === undefined || batch.requests.length >= BATCH_KEYS_MAX) {
       const requests: KeyRequest[] = []

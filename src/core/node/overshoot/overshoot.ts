@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../../crdt/node-id.ts'
-import { createRuleHasher, keyId } from '../../limiter/key-hash.ts'
+import { createRuleHasher, type KeyHash, keyId } from '../../limiter/key-hash.ts'
 import { commonStates } from '../../limiter/overshoot/nearness.ts'
 import { limitsName } from '../../limiter/tables/limits-name.ts'
 import type { RuleState } from '../../limiter/tables/rule-state.ts'
@@ -20,6 +20,8 @@ interface DecidedLimits {
   readonly epoch: number
   readonly listings: OvershootPeer['listings'] | undefined
 }
+
+const UNDECIDED: DecidedLimits = { name: '', epoch: 0, listings: undefined }
 
 /** With more keys in `decidedLimits`, it begins again. Each of them then costs one more forward. */
 const DECIDED_KEYS_MAX = 65_536
@@ -131,10 +133,19 @@ export class Overshoot {
       this.decidedLimits.delete(keyId(key))
       return
     }
-    if (this.decidedLimits.size >= DECIDED_KEYS_MAX) this.decidedLimits.clear()
     this.sync.followChanges(nowMs)
     const [epoch, listings] = [this.sync.epochs.present, this.sync.peer(decider)?.listings]
-    this.decidedLimits.set(keyId(key), { name: state.rule.name, epoch, listings })
+    this.#setDecidedLimits(key, { name: state.rule.name, epoch, listings })
+  }
+
+  /** The key brings use from another counter, which its listing lacks. So the owner decides its next check. */
+  onCarriedUse(state: RuleState, key: KeyHash): void {
+    if (state.hasOvershoot) this.#setDecidedLimits(key, UNDECIDED)
+  }
+
+  #setDecidedLimits(key: KeyHash, limits: DecidedLimits): void {
+    if (this.decidedLimits.size >= DECIDED_KEYS_MAX) this.decidedLimits.clear()
+    this.decidedLimits.set(keyId(key), limits)
   }
 }
 
