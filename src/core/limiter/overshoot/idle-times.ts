@@ -9,6 +9,8 @@ import type { KeyStore } from '../store/key-store.ts'
 interface Pause {
   readonly endMs: number
   units: number
+  /** A refund has given the units back at once. So each earlier admission can use all of them. */
+  readonly isRefund?: true
 }
 
 /** Beyond this, short pauses are joined. That can only make a late admission count for longer. */
@@ -90,6 +92,15 @@ export class IdleTime {
     this.#addPause((nowMs - sinceMs) * limit.drainPerMs, nowMs)
   }
 
+  /** A refund empties the bucket, whose last token has partly drained. A late admission gets that part. */
+  recordRefund(level: number, cost: number, nowMs: number): void {
+    const { tokenUnits } = this.#limit
+    const units = Math.ceil(level / tokenUnits) * tokenUnits - level
+    if (units === 0 || level >= cost * tokenUnits) return
+    this.#pauses.push({ endMs: nowMs, units, isRefund: true })
+    this.#recordedMs = nowMs
+  }
+
   #addPause(unitsMax: number, endMs: number): void {
     const { drainPerMs } = this.#limit
     const units = Math.min(unitsMax, (endMs - this.#recordedMs) * drainPerMs)
@@ -155,8 +166,9 @@ export class IdleTime {
     let rest = units
     for (let at = 0; at < pauses.length && rest > 0; at++) {
       const pause = pauses[at] as Pause
-      const usable = Math.min(pause.units, (pause.endMs - atMs) * this.#limit.drainPerMs)
-      if (usable <= 0) continue
+      if (pause.endMs <= atMs) continue
+      const drained = (pause.endMs - atMs) * this.#limit.drainPerMs
+      const usable = pause.isRefund ? pause.units : Math.min(pause.units, drained)
       // The part before the admission stays a pause, for an older report.
       if (usable < pause.units) pauses.splice(at++, 0, { endMs: atMs, units: pause.units - usable })
       pause.units = Math.max(0, usable - rest)

@@ -89,8 +89,14 @@ export class OvershootOwner {
   ): void {
     if (action !== 'check') this.#lister.nearKeys.near(key)?.word?.onAdjustment(action === 'undo')
     // Returned tokens set the time of the bucket, which shows how long it has been empty.
-    if ((action === 'refund' || action === 'undo') && state.isDeciding(key))
-      this.#prepare(state, state.claim(key, nowMs), key, 0, nowMs)
+    if ((action === 'refund' || action === 'undo') && state.isDeciding(key)) {
+      const store = state.claim(key, nowMs)
+      const use = this.#prepare(state, store, key, 0, nowMs)
+      if (action === 'refund')
+        use?.idleTimes.forEach((time, index) => {
+          time?.recordRefund(store.level(use.row, index, nowMs), cost, nowMs)
+        })
+    }
     if (action === 'reset') {
       this.#returns.add(
         key,

@@ -30,3 +30,20 @@ test('a node that gets a busy key back does not take its missing counts for a pa
   time.recordUnused(105_000)
   expect(time.drain(6 * tokenUnits, 100_000)).toBe(6 * tokenUnits)
 })
+
+test('a late admission gets what a refund of a partly drained token has left, once', () => {
+  const time = new IdleTime(LIMIT)
+  time.recordUnused(100_000)
+  time.recordRefund(0.75 * tokenUnits, 1, 100_250)
+  time.recordUnused(100_500, 100_250)
+  expect(time.drain(tokenUnits, 100_200)).toBe(0.5 * tokenUnits)
+  expect(time.drain(tokenUnits, 100_200)).toBe(tokenUnits)
+})
+
+test('a refund leaves nothing to a later admission, or if the bucket keeps tokens', () => {
+  const time = new IdleTime(LIMIT)
+  time.recordRefund(1.75 * tokenUnits, 1, 100_250)
+  expect(time.drain(tokenUnits, 100_200)).toBe(tokenUnits)
+  time.recordRefund(0.75 * tokenUnits, 1, 100_250)
+  expect(time.drain(tokenUnits, 100_300)).toBe(tokenUnits)
+})
