@@ -8,6 +8,7 @@ import {
   GOSSIP_RPC_BYTES_MAX,
   IWANT_MESSAGES_MAX,
   OVERLAY_REST_MS,
+  RESTS_PER_HEARTBEAT,
 } from './resource-limits.ts'
 
 export interface GossipOptions {
@@ -128,16 +129,32 @@ function spreadMessages(pubsub: PubSub<GossipsubEvents>): void {
   }
 }
 
-/** The heartbeat of gossipsub maintains its mesh. While no broadcasts are needed, it only wakes the node. */
+/** The members of gossipsub that maintain its mesh, and remove old messages from its caches. */
+interface MeshKeeper {
+  readonly opts: { heartbeatInterval: number }
+  heartbeat(): Promise<void>
+}
+
+/**
+ * A mesh of few connections never settles: each heartbeat grafts and prunes, through the ciphers of libp2p. So a
+ * node that needs no broadcasts has a slow timer, and leaves most heartbeats out.
+ */
 export function slowHeartbeatUnless(
   pubsub: PubSub<GossipsubEvents>,
   isNeeded: () => boolean,
 ): void {
-  const { opts } = pubsub as unknown as { opts: { heartbeatInterval: number } }
+  const keeper = pubsub as unknown as MeshKeeper
+  const { opts, heartbeat } = keeper
   const intervalMs = opts.heartbeatInterval
   Object.defineProperty(opts, 'heartbeatInterval', {
     get: () => (isNeeded() ? intervalMs : Math.max(intervalMs, OVERLAY_REST_MS)),
   })
+  let skipped = 0
+  keeper.heartbeat = async () => {
+    if (!isNeeded() && ++skipped < RESTS_PER_HEARTBEAT) return
+    skipped = 0
+    await heartbeat.call(pubsub)
+  }
 }
 
 /** Gossipsub does not clear its timer when it stops, which would keep a finished process alive. */
@@ -212,6 +229,8 @@ function gossipsubOptions({ topic, fanout, gossipIntervalMs }: GossipOptions) {
     // The protocol manages the membership, not gossipsub.
     doPX: false,
     emitSelf: false,
+    // Tags protect connections that libp2p would close, and it closes none. Each one rewrites the peer store.
+    tagMeshPeers: false,
     // A node without peers may publish; this is not an error.
     allowPublishToZeroTopicPeers: true,
     // Authors sign their messages, so that a relay can neither change a frame nor impersonate

@@ -32,6 +32,8 @@ export const EAGER_CONNECTION_DELAY_MS = 1_000
 export const OVERLAY_DIAL_INTERVAL_MS = 1_000
 /** A node that needs no broadcasts wakes up this often for gossipsub, and to see whether it needs them. */
 export const OVERLAY_REST_MS = 5_000
+/** Gossipsub then has one heartbeat in so many wake-ups. More: its caches keep rare broadcasts for longer. */
+export const RESTS_PER_HEARTBEAT = 12
 /** A late node of a small cluster opens them when its links have not changed for one to five times this. */
 export const OVERLAY_QUIET_MS = 30_000
 /** That time for a node that is not late. Longer: broadcasts of a new node get around a broken link later. */
