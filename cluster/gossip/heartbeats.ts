@@ -109,13 +109,16 @@ export class Heartbeats {
   #sendTo(needsSignOfLife: boolean, peers: readonly NodeId[], nowMs: number): void {
     if (peers.length === 0) return
     const { mode, failureDetector } = this.#membership
+    const { incarnation, sentMs, view } = this.current(nowMs)
     const heartbeat: HeartbeatMessage = {
       type: 'heartbeat',
-      ...this.current(nowMs),
+      incarnation,
+      sentMs,
+      view,
       needsSignOfLife,
       gossipSequence: this.#gossipSequence,
-      ...(mode.isLarge && { contacts: failureDetector.listContacts(nowMs) }),
-      ...(this.wallAheadMs !== 0 && { wallMs: Math.max(0, nowMs + this.wallAheadMs) }),
+      contacts: mode.isLarge ? failureDetector.listContacts(nowMs) : undefined,
+      wallMs: this.wallAheadMs === 0 ? undefined : Math.max(0, nowMs + this.wallAheadMs),
     }
     for (const peer of peers) this.#outbox.send(peer, heartbeat)
   }

@@ -8,7 +8,6 @@ import {
   sliceAt,
 } from '../../../../crdt/sliced-counter.ts'
 import { slicesForDates, wordsOfDates } from '../../../../crdt/use-dates.ts'
-import type { Limit } from '../limit.ts'
 import { SLOTS_RULE } from '../modifiers/slot-record.ts'
 import { type ActorTable, DEBT_CREDIT, ELSEWHERE, OWN_ACTORS } from '../store/actor-table.ts'
 import type { KeyStore } from '../store/key-store.ts'
@@ -28,6 +27,24 @@ export interface CountsMessageBounds {
   readonly actorsMax: number
   readonly rulesMax: number
 }
+
+/**
+ * The slices of a limit that a message can have. They follow from its rings, because the limits of a key may
+ * have more or fewer slices than their table.
+ */
+interface Span {
+  readonly counters: SlicedCounters
+  readonly dates: KeyStore['dates']
+  readonly current: number
+  /** The oldest live slice, and the room for dates before it. */
+  readonly base: number
+  readonly before: number
+  /** So many fit into a row of a message. */
+  readonly slicesMax: number
+}
+
+/** The numbers of the row that a writer is adding. */
+const rowCounts: number[] = []
 
 export type NewWriter = (nowMs: number) => CountsWriter
 
@@ -67,9 +84,10 @@ export class CountsWriter {
   #actorNumbers: number[] = []
   #numbersWritten = 0
   #encodedBlocks = 0
-  /** The numbers of the row that is being added. The list is reused for each row. */
-  readonly #rowCounts: number[] = []
   #rowLength = 0
+  /** The last table, and the span of each of its limits. */
+  #spannedStore: KeyStore | undefined
+  #spans: readonly Span[] = []
   /** The block of the last row. The next row of the same table usually belongs there, too. */
   #last: { readonly store: KeyStore; readonly roles: Roles; readonly block: OpenBlock } | undefined
 
@@ -89,8 +107,9 @@ export class CountsWriter {
     if (store.table.actor(row) === ELSEWHERE) return
     this.#rowLength = 0
     let hasAny = false
-    for (let limit = 0; limit < store.limits.length; limit++) {
-      if (this.#appendCounts(store, limit, row, sinceMs)) hasAny = true
+    const spans = this.#spansOf(store)
+    for (let limit = 0; limit < spans.length; limit++) {
+      if (this.#appendCounts(spans[limit] as Span, row, sinceMs)) hasAny = true
     }
     if (!hasAny) return
     const size = 3 + this.#rowLength
@@ -100,7 +119,7 @@ export class CountsWriter {
     entries.push(store.table.hi(row))
     entries.push(store.table.lo(row))
     entries.push(this.#actorIndex(row, store))
-    for (let at = 0; at < this.#rowLength; at++) entries.push(this.#rowCounts[at] as number)
+    for (let at = 0; at < this.#rowLength; at++) entries.push(rowCounts[at] as number)
     this.#numbersWritten += size
   }
 
@@ -171,11 +190,8 @@ export class CountsWriter {
    * whether there is any. A row must fit into one message; if it has too many slices, only the
    * newest are sent.
    */
-  #appendCounts(store: KeyStore, limit: number, row: number, sinceMs: number): boolean {
-    const counters = store.counters[limit] as SlicedCounters
-    const current = sliceAt(counters.slicing, this.#nowMs)
-    const base = oldestLive(counters.slicing, current)
-    const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / store.limits.length) - 2
+  #appendCounts(span: Span, row: number, sinceMs: number): boolean {
+    const { counters, dates, current, base, before, slicesMax } = span
     // The time of the row's writer may be ahead.
     let last = counters.newest(row, current)
     const fitting = Math.max(current, last) - slicesMax + 1
@@ -183,8 +199,6 @@ export class CountsWriter {
     const first = counters.nextCounted(row, from)
     while (last > first && counters.count(row, last) === 0) last -= 1
     const hasAny = first <= last
-    const { dates } = store
-    const before = slicesBefore(store, counters.slicing, base)
     const lengthWithDates = before + last - base + 1
     if (hasAny && before > 0 && lengthWithDates <= slicesMax && dates?.word(row, 0)) {
       this.#append(0)
@@ -200,8 +214,22 @@ export class CountsWriter {
     return hasAny
   }
 
+  #spansOf(store: KeyStore): readonly Span[] {
+    if (store === this.#spannedStore) return this.#spans
+    const { dates, limits } = store
+    const slicesMax = Math.floor((this.#bounds.numbersMax - 3) / limits.length) - 2
+    this.#spannedStore = store
+    this.#spans = store.counters.map((counters) => {
+      const current = sliceAt(counters.slicing, this.#nowMs)
+      const base = oldestLive(counters.slicing, current)
+      const before = slicesBefore(store, counters.slicing, base)
+      return { counters, dates, current, base, before, slicesMax }
+    })
+    return this.#spans
+  }
+
   #append(value: number): void {
-    this.#rowCounts[this.#rowLength++] = value
+    rowCounts[this.#rowLength++] = value
   }
 
   #isFull(store: KeyStore, roles: Roles, size: number): boolean {
@@ -219,7 +247,7 @@ export class CountsWriter {
       if (rule !== store.tableName || !store.hasSlices(sliceMs)) return false
       if (!areEqualRoles(rolesOfBlock, roles)) return false
       // A table that is being copied into another one has more or fewer slices.
-      return store.counters.every((rings, index) => base[index] === this.#baseOf(store, rings))
+      return this.#spansOf(store).every((span, index) => base[index] === span.base - span.before)
     })
   }
 
@@ -232,12 +260,8 @@ export class CountsWriter {
   }
 
   #addBlock(store: KeyStore, roles: Roles): OpenBlock {
-    const sliceMs: number[] = []
-    const base: number[] = []
-    for (let index = 0; index < store.limits.length; index++) {
-      sliceMs.push((store.limits[index] as Limit).sliceMs)
-      base.push(this.#baseOf(store, store.counters[index] as SlicedCounters))
-    }
+    const sliceMs = store.limits.map((limit) => limit.sliceMs)
+    const base = this.#spansOf(store).map((span) => span.base - span.before)
     const rule = store.tableName
     const block: OpenBlock =
       roles === undefined
@@ -246,12 +270,6 @@ export class CountsWriter {
     this.#blocks.push(block)
     this.#encodedBlocks += encodedBlocks(roles)
     return block
-  }
-
-  /** By the rings, because the limits of a key may have more or fewer slices than their table. */
-  #baseOf(store: KeyStore, { slicing }: SlicedCounters): number {
-    const oldest = oldestLive(slicing, sliceAt(slicing, this.#nowMs))
-    return oldest - slicesBefore(store, slicing, oldest)
   }
 
   #actorIndex(row: number, store: KeyStore): number {

@@ -57,7 +57,7 @@ export class Deltas {
           const replica = replicas[at] as Recipient
           if (replica === this.#self || (earlier && hasServed(earlier, replica))) continue
           if (!mayWait || !defers?.(replica, hi)) writerOf(replica).addOwnRows(store, key, sinceMs)
-          else waiting = waiting ? waiting.concat(replica) : [replica]
+          else waiting = waiting ? [...waiting, replica] : [replica]
         }
         if (waiting)
           dirtyKeys.defer(key, { replicas, waiting, sinceMs: earlier?.sinceMs ?? sinceMs })
