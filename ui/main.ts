@@ -129,6 +129,17 @@ byId('sign-out').addEventListener('click', () => {
   sessionStorage.clear()
   location.reload()
 })
+// The first click may have replaced the button, so the second would make another change.
+document.addEventListener(
+  'click',
+  (event) => {
+    const isOnButton = event.target instanceof Element && event.target.closest('button') !== null
+    if (event.detail < 2 || !isOnButton) return
+    event.preventDefault()
+    event.stopPropagation()
+  },
+  { capture: true },
+)
 range.onChange(() => void Promise.all([events.refresh(), key.refresh()]))
 byId('key-change').addEventListener('click', () => {
   if (key.selected !== undefined) form.edit(key.selected)

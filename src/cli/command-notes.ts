@@ -144,6 +144,9 @@ Some types of events in --json:
                       grants appear with their original time and author
   restore_incomplete  nodes have dropped counts of that backup`,
   'limits set': `
+A single rate keeps the other limits, such as a monthly quota. If the node does
+not know the tier of the key, add --tier to --rule and --key.
+
 A change is done when one more node has it. --wait-all waits up to 5 s for all
 nodes, and lists those that lack the change.`,
   'limits import': `

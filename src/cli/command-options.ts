@@ -109,9 +109,9 @@ export const DRY_RUN = new Option('--dry-run', 'only show what would change')
 /** The new limits of a change. */
 export const LIMITS = new Option(
   '--limits <limits>',
-  'a rate such as 5000/m, a list in JSON, or unlimited',
+  'a rate such as 5000/m, which changes the limit with that period; a list of all limits in JSON; or unlimited',
 )
-  .argParser(parseLimits)
+  .argParser(parseRateOrLimits)
   .makeOptionMandatory()
 export const BURST = new Option('--burst <tokens>', 'tokens that can be taken at once').argParser(
   wholeNumber(0, TOKENS_MAX),
@@ -150,9 +150,14 @@ function parsePair(text: string, pairs: ReadonlyMap<string, string>): ReadonlyMa
 
 /** Reads a rate such as `5000/m`, a list of limits in JSON, or `unlimited`. */
 export function parseLimits(text: string): LimitsInput {
+  const parsed = parseRateOrLimits(text)
+  return typeof parsed === 'object' && 'rate' in parsed ? [parsed] : parsed
+}
+
+function parseRateOrLimits(text: string): LimitsInput | { readonly rate: string } {
   const word = text.trim().toLowerCase()
   if (word === 'unlimited') return word
-  const limits = text.startsWith('[') ? parseList(text) : [{ rate: text }]
+  const limits = text.startsWith('[') ? parseList(text) : { rate: text }
   if (limits !== undefined) return limits
   throw new InvalidArgumentError('Write a list like \'[{"rate":"5000/m","burst":500}]\'.')
 }

@@ -10,6 +10,11 @@ export function readTypedKey(key: string, terminal: Terminal): string {
       'weir: --key may have bytes that are not UTF-8, which a command cannot read. For such a key, use the ~sha256: text that weir top or weir explain --path shows',
     )
   }
+  if (key.trim() !== key && key.trim() !== '') {
+    terminal.printError(
+      `warning: --key ${JSON.stringify(key)} begins or ends with a space, so it is another key than ${JSON.stringify(key.trim())}`,
+    )
+  }
   // An empty key is rather an unset variable of the shell, so the node reports it.
   return key && sentKey(key)
 }

@@ -23,7 +23,7 @@ beforeEach(async () => {
 
 const weir = (...words: readonly string[]) => run([...words, '--admin', address], terminal)
 const ONE = ['--rule', 'api', '--key', 'ann']
-const LIMITS = ['--rule', 'api', '--limits', '5/m']
+const LIMITS = ['--rule', 'api', '--limits', '[{"rate":"5/m"}]']
 
 test.each([
   ['weir limits history', ['limits', 'set', ...LIMITS]],

@@ -3,6 +3,7 @@ import { printable } from '../../src/base/terminal/printable.ts'
 /**
  * An input for a key. Browsers remove line ends from the text of an input, and so would change the
  * key. This one shows them escaped, and returns the exact key until somebody edits the text.
+ * Spaces around a typed key come from copying it, so they are left out.
  */
 export class KeyInput {
   readonly #element: { value: string }
@@ -14,7 +15,7 @@ export class KeyInput {
 
   get value(): string {
     const { value } = this.#element
-    return value === printable(this.#key) ? this.#key : value
+    return value === printable(this.#key) ? this.#key : value.trim()
   }
 
   set value(key: string) {

@@ -1,12 +1,15 @@
 import { printable } from '../../src/base/terminal/printable.ts'
+import { waitText } from '../../src/base/terminal/wait-text.ts'
 import {
   type AllotmentOfKey,
   allotmentText,
 } from '../../src/insight/allotments/allotment-of-key.ts'
 import { NO_VERDICT_CAUSES, type NoVerdict } from '../../src/insight/keys/no-verdict.ts'
 import type { RefusalsOfKey } from '../../src/insight/keys/refusals/key-refusals.ts'
+import type { RefusingLimit } from '../../src/insight/keys/refusing-limit.ts'
 import type { KeyInspection, LimitInspection } from '../../src/runtime/node-api.ts'
 import { type ApiClient, ApiError, errorText } from '../api/api-client.ts'
+import { confirm } from '../dom/confirmation.ts'
 import { byId, type Child, element, isolated, setText } from '../dom/element.ts'
 import { dateAndTime, listed, percent, plural, whereText, wholeNumber } from '../dom/numbers.ts'
 import { KeyInput } from './key-input.ts'
@@ -19,6 +22,8 @@ interface InspectedKey extends KeyInspection {
   readonly tiers?: readonly { readonly tier: string; readonly assumed?: true }[]
   readonly possibleTiers?: readonly string[]
   readonly noVerdict?: NoVerdict
+  readonly refusing?: RefusingLimit
+  readonly blockedForMs?: number
   readonly lastLimits?: unknown
   readonly parts?: readonly AllotmentOfKey[]
   /** Present if the limits were set at run time. */
@@ -29,6 +34,12 @@ interface InspectedKey extends KeyInspection {
 export interface SelectedKey {
   readonly rule: string
   readonly key: string
+}
+
+interface ResetAnswer {
+  readonly counted: boolean
+  readonly missingRegions?: readonly string[]
+  readonly advice?: string
 }
 
 type ListedKey = Partial<SelectedKey> & { readonly count: number }
@@ -49,6 +60,7 @@ export class KeyView {
     this.#api = api
     this.#usage = usage
     this.#tier.addEventListener('change', () => void this.refresh())
+    byId('key-reset').addEventListener('click', () => void this.#reset())
     byId('key-form').addEventListener('submit', (event) => {
       event.preventDefault()
       this.select({ rule: this.#rule.value, key: this.#key.value })
@@ -79,6 +91,7 @@ export class KeyView {
     if (selected.rule !== this.#selected?.rule || selected.key !== this.#selected.key)
       this.#tier.value = ''
     this.#selected = selected
+    setText(byId('key-reset-result'), '')
     this.#rule.value = selected.rule
     this.#key.value = selected.key
     void this.refresh()
@@ -104,6 +117,27 @@ export class KeyView {
       byId('key-result').hidden = true
       setText(byId('key-error'), errorText(error))
     }
+  }
+
+  /** Never rejects. */
+  async #reset(): Promise<void> {
+    if (this.#shown === undefined) return
+    const { rule, key } = this.#shown
+    const isConfirmed = await confirm({
+      heading: 'Reset the usage of this key?',
+      consequences: [
+        `Key ${JSON.stringify(key)} of rule ${rule} gets all its tokens back.`,
+        'That includes quotas, so invoices will lack this usage. It cannot be undone.',
+      ],
+      action: 'Reset it',
+    })
+    if (!isConfirmed) return
+    const request = { method: 'POST', body: { rule, key } } as const
+    const text = await this.#api
+      .request<ResetAnswer>('../../v1/reset', request)
+      .then(resetText, errorText)
+    setText(byId('key-reset-result'), printable(text))
+    await this.refresh()
   }
 
   #show(inspection: InspectedKey): void {
@@ -138,6 +172,14 @@ export class KeyView {
       ...values.map((value) => element('option', { value }, value || 'not named')),
     )
   }
+}
+
+function resetText({ counted, missingRegions = [], advice }: ResetAnswer): string {
+  return [
+    counted ? 'The key has all its tokens again.' : 'Nothing was counted, so nothing has changed.',
+    ...(missingRegions.length > 0 ? [`Not confirmed in ${listed(missingRegions)}.`] : []),
+    ...(advice === undefined ? [] : [`But ${advice}`]),
+  ].join(' ')
 }
 
 function limitItem({ limit, level }: LimitInspection): Element {
@@ -179,7 +221,7 @@ function capacityOf(limit: string): number {
 
 /** Why the key is refused, or is not. */
 function whyText(inspection: InspectedKey): string {
-  const { blocked, shadow, expires, noVerdict } = inspection
+  const { blocked, blockedForMs, refusing, shadow, expires, noVerdict } = inspection
   const limits = allLimits(inspection)
   if (shadow) return 'The rule is in shadow mode: it refuses nothing.'
   if (noVerdict) {
@@ -189,11 +231,13 @@ function whyText(inspection: InspectedKey): string {
   const until = expires === undefined ? '' : ` until ${dateAndTime(expires)}`
   if (blocked) return `Blocked${until}: every check is refused.`
   if (limits.length === 0) return `No limit${until}: nothing is counted.`
-  const hasUsed = (share: number) =>
-    limits.some(({ limit, level }) => level >= share * capacityOf(limit))
-  if (hasUsed(1)) return 'It has used up its limit.'
+  if (blockedForMs && blockedForMs > (refusing?.waitMs ?? 0))
+    return `Blocked after a refusal, for another ${waitText(blockedForMs)}.`
+  if (refusing !== undefined)
+    return `It has used up its limit of ${refusing.rate}. The next check fits in ${waitText(refusing.waitMs)}.`
+  const isLow = limits.some(({ limit, level }) => level >= 0.9 * capacityOf(limit))
   // A fast bucket refills a few tokens between two refusals.
-  const left = hasUsed(0.9) ? 'It has almost used up its limit.' : 'It has tokens left.'
+  const left = isLow ? 'It has almost used up its limit.' : 'It has tokens left.'
   return left + shareText(inspection)
 }
 

@@ -3,6 +3,7 @@ import type { LimitPage } from '../../src/control/managed/views/limit-list.ts'
 import type { RolloutView } from '../../src/control/rollouts/rollout-view.ts'
 import type { LimitImpact } from '../../src/insight/keys/top/limit-impact.ts'
 import { type ApiClient, ApiError, errorText } from '../api/api-client.ts'
+import { confirm } from '../dom/confirmation.ts'
 import { byId, type Child, element, isolated } from '../dom/element.ts'
 import { listed } from '../dom/numbers.ts'
 
@@ -29,13 +30,10 @@ export interface Change {
 export class LimitChanges {
   readonly #api: ApiClient
   readonly #onChange: () => void
-  readonly #dialog = byId<HTMLDialogElement>('confirm')
 
   constructor(api: ApiClient, onChange: () => void) {
     this.#api = api
     this.#onChange = onChange
-    byId('confirm-no').addEventListener('click', () => this.#dialog.close('no'))
-    byId('confirm-yes').addEventListener('click', () => this.#dialog.close('yes'))
   }
 
   /** Asks first, because the change is for all keys. Otherwise like `make`. */
@@ -48,7 +46,7 @@ export class LimitChanges {
         showResult('bad', 'These are the present limits: write others.')
         return false
       }
-      return (await this.#isConfirmed(dryRun)) && (await this.make(change))
+      return (await isConfirmed(dryRun)) && (await this.make(change))
     } catch (error) {
       showResult('bad', errorText(error))
       return false
@@ -78,19 +76,6 @@ export class LimitChanges {
     }
   }
 
-  #isConfirmed({ changes, impact }: ChangeResult): Promise<boolean> {
-    const texts = [...changes, ...(impact === undefined ? [] : [impactText(impact)])]
-    byId('confirm-changes').replaceChildren(
-      ...texts.map((text) => element('li', {}, isolated(text))),
-    )
-    this.#dialog.returnValue = ''
-    this.#dialog.showModal()
-    return new Promise((resolve) => {
-      const onClose = () => resolve(this.#dialog.returnValue === 'yes')
-      this.#dialog.addEventListener('close', onClose, { once: true })
-    })
-  }
-
   /** The answer to a removal has no id. Then it is in the path. */
   async #undo(path: string, { id, rollout }: ChangeResult): Promise<boolean> {
     const [, idInPath, action] = path.split('/')
@@ -104,7 +89,15 @@ export class LimitChanges {
   }
 }
 
-function showResult(kind: 'good' | 'bad' | 'note', ...parts: readonly Child[]): void {
+function isConfirmed({ changes, impact }: ChangeResult): Promise<boolean> {
+  return confirm({
+    heading: 'Change this for all keys, on all nodes?',
+    consequences: [...changes, ...(impact === undefined ? [] : [impactText(impact)])],
+    action: 'Change it for all keys',
+  })
+}
+
+export function showResult(kind: 'good' | 'bad' | 'note', ...parts: readonly Child[]): void {
   const result = byId('limit-result')
   result.className = kind
   result.replaceChildren(...parts)

@@ -1,49 +1,51 @@
-import { isBlock } from '../../src/control/managed/blocks.ts'
-import type { LimitPage } from '../../src/control/managed/views/limit-list.ts'
-import { limitsText } from '../../src/control/managed/views/limits-text.ts'
-import type { KeyInspection } from '../../src/runtime/node-api.ts'
-import type { ApiClient } from '../api/api-client.ts'
-import { byId, setText } from '../dom/element.ts'
+import type { PresentLimits } from '../../src/insight/keys/present-limits.ts'
+import type { LimitsInput } from '../../src/rules/limits-input.ts'
+import { type ApiClient, errorText } from '../api/api-client.ts'
+import { byId, element } from '../dom/element.ts'
 import { KeyInput } from '../keys/key-input.ts'
 import type { SelectedKey } from '../keys/key-view.ts'
-import type { LimitChanges } from './limit-changes.ts'
+import { type LimitChanges, showResult } from './limit-changes.ts'
+import { LimitRows } from './limit-rows.ts'
 
 const HOUR_MS = 3_600_000
 const BLOCKED = [{ rate: '0/s' }]
 /** The limits of a key are seldom meant for ever. */
 const SUGGESTED_HOURS = '24'
+/** The present limits are read when the user has not typed for this time. */
+const TYPING_MS = 200
 
-/** A limit as it is written. */
-interface WrittenLimit {
-  readonly rate: string
-  readonly burst?: number | string
-}
-
-/** The form that sets limits. It changes the first of them. */
+/** The form that sets limits. It begins with all present ones, so only what the user edits changes. */
 export class LimitForm {
   readonly #api: ApiClient
   readonly #changes: LimitChanges
   readonly #form = byId<HTMLFormElement>('limit-form')
   readonly #rule = byId<HTMLSelectElement>('limit-rule')
   readonly #key = new KeyInput(byId<HTMLInputElement>('limit-key'))
-  readonly #rate = byId<HTMLInputElement>('limit-rate')
-  readonly #burst = byId<HTMLInputElement>('limit-burst')
+  readonly #tier = byId<HTMLSelectElement>('limit-tier')
   readonly #hours = byId<HTMLSelectElement>('limit-hours')
-  /** The present rate, as long as the user has not written another. */
-  #present = ''
+  readonly #rows = new LimitRows()
+  /** The limits with which the rows began, in JSON. */
+  #shown: string | undefined
+  #typingTimer: ReturnType<typeof setTimeout> | undefined
+  #isSubmitting = false
 
   constructor(api: ApiClient, changes: LimitChanges) {
     this.#api = api
     this.#changes = changes
     this.#form.addEventListener('submit', (event) => {
       event.preventDefault()
+      if (this.#isSubmitting) return
+      this.#isSubmitting = true
       const { submitter } = event
-      const action = submitter instanceof HTMLButtonElement ? submitter.value : 'set'
-      void this.#submit(action)
+      void this.#submit(submitter instanceof HTMLButtonElement ? submitter.value : 'set')
+        .catch((error) => showResult('bad', errorText(error)))
+        .finally(() => {
+          this.#isSubmitting = false
+        })
     })
-    this.#rule.addEventListener('change', () => void this.showPresent())
-    byId('limit-key').addEventListener('change', () => void this.showPresent())
-    byId('limit-key').addEventListener('input', () => this.#showActions())
+    this.#rule.addEventListener('change', () => this.#onTarget(0))
+    byId('limit-key').addEventListener('input', () => this.#onTarget(TYPING_MS))
+    this.#tier.addEventListener('change', () => void this.showPresent())
     this.#showActions()
   }
 
@@ -52,83 +54,72 @@ export class LimitForm {
     byId<HTMLDetailsElement>('limit-details').open = true
     this.#rule.value = rule
     this.#key.value = key
+    this.#shown = undefined
+    this.#onTarget(0)
+    this.#rows.focus()
+  }
+
+  /** The tier of one customer says nothing about the next one. */
+  #onTarget(afterMs: number): void {
+    this.#tier.value = ''
+    this.#rows.isLocked = true
     this.#showActions()
-    this.#rate.focus()
-    void this.showPresent().then(() => this.#rate.select())
+    clearTimeout(this.#typingTimer)
+    this.#typingTimer = setTimeout(() => void this.showPresent(), afterMs)
   }
 
-  /** Fills in the present limit, unless the user has written another. Never rejects. */
+  /** Fills in the present limits. Edits stay if these are the same as before. Never rejects. */
   async showPresent(): Promise<void> {
-    const asked = { rule: this.#rule.value, key: this.#key.value }
-    const limits = await this.#presentLimits(asked).catch(() => undefined)
-    const isSame = this.#rule.value === asked.rule && this.#key.value === asked.key
-    if (limits === undefined || !isSame) return
-    const [first, ...others] = limits
-    setText(byId('limit-others'), `These limits stay: ${limitsText(others)}.`)
-    byId('limit-others').hidden = others.length === 0
-    if (this.#rate.value !== this.#present) return
-    this.#present = first?.rate ?? ''
-    this.#rate.value = this.#present
-    this.#burst.value = `${first?.burst ?? ''}`
+    this.#rows.isLocked = true
+    await this.#readPresent().catch((error) => {
+      // A submit reads them again.
+      this.#rows.isLocked = false
+      showResult('bad', errorText(error))
+    })
   }
 
-  async #presentLimits({ rule, key }: SelectedKey): Promise<readonly WrittenLimit[]> {
-    const path = `debug?${new URLSearchParams({ rule, key })}`
-    const { limits, override, noVerdict } = await this.#api.request<
-      KeyInspection & { readonly noVerdict?: object }
-    >(path)
-    if (noVerdict) return []
-    const simple = simpleLimit(limits.map(({ limit }) => limit))
-    if (simple !== undefined) return [simple]
-    if (limits.length === 0 && override === undefined) return []
-    const query = new URLSearchParams({ origin: 'all', rule, key: override ?? '' })
-    const [entry] = (await this.#api.request<LimitPage>(`rate-limits?${query}`)).limits
-    // New limits replace those that a block covers.
-    const written = (isBlock(entry?.limits) ? entry?.afterwards?.[0] : entry)?.limits
-    return Array.isArray(written) ? written : []
+  /** Undefined if the user has selected something else meanwhile. */
+  async #readPresent(): Promise<PresentLimits | undefined> {
+    const query = this.#query
+    const present = await this.#api.request<PresentLimits>(`present-limits?${query}`)
+    if (query !== this.#query) return undefined
+    this.#showTiers(present)
+    const text = JSON.stringify(present.limits ?? null)
+    if (text !== this.#shown) this.#rows.show(present.limits)
+    this.#shown = text
+    this.#rows.isLocked = false
+    return present
   }
 
-  /** New limits replace the whole entry of a key. Its billing day has to stay. */
-  async #billingDayOf(rule: string, key: string): Promise<object> {
-    const query = new URLSearchParams({ origin: 'all', rule, key })
-    const page = await this.#api.request<LimitPage>(`rate-limits?${query}`).catch(() => undefined)
-    const { billing_day } = (page?.limits[0] ?? {}) as { readonly billing_day?: string }
-    return billing_day === undefined ? {} : { billing_day }
+  get #query(): string {
+    const [rule, key, tier] = [this.#rule.value, this.#key.value, this.#tier.value]
+    return `${new URLSearchParams({ rule, ...(key && { key }), ...(key && tier && { tier }) })}`
+  }
+
+  #showTiers({ tiers = [], tier }: PresentLimits): void {
+    const chosen = this.#tier.value
+    byId('limit-tiers').hidden = tiers.length === 0
+    const unchosen = tier && !chosen ? `${tier}, as in its checks` : 'choose'
+    this.#tier.replaceChildren(
+      element('option', { value: '' }, unchosen),
+      ...tiers.map((one) => element('option', { value: one.tier }, one.tier)),
+    )
+    this.#tier.value = tiers.length > 0 ? chosen : ''
   }
 
   async #submit(action: string): Promise<void> {
     const values = new FormData(this.#form)
-    const value = (name: string) => `${values.get(name) ?? ''}`.trim()
-    const isBlocking = action === 'block'
-    if (!isBlocking && value('rate') === '') {
-      this.#rate.setCustomValidity('Write a rate, such as 100/m.')
-      this.#rate.reportValidity()
-      this.#rate.setCustomValidity('')
-      return
-    }
-    const key = this.#key.value
-    const hours = Number(value('hours'))
-    const expires = new Date(Date.now() + hours * HOUR_MS).toISOString()
-    const burst = value('burst')
-    const [first, ...others] = await this.#presentLimits({ rule: value('rule'), key }).catch(
-      () => [],
-    )
-    const limit = {
-      ...first,
-      rate: value('rate'),
-      burst: burst === '' ? undefined : numberOrText(burst),
-    }
+    const [rule, key] = [this.#rule.value, this.#key.value]
+    const settings = action === 'block' ? { limits: BLOCKED } : await this.#editedLimits()
+    if (settings === undefined) return
+    const hours = Number(values.get('hours'))
+    const reason = `${values.get('reason') ?? ''}`.trim()
     const body = {
-      rule: value('rule'),
+      rule,
       ...(key !== '' && { key }),
-      limits: isBlocking
-        ? BLOCKED
-        : value('rate') === 'unlimited'
-          ? 'unlimited'
-          : [limit, ...others],
-      ...(key !== '' && action !== 'try' && (await this.#billingDayOf(value('rule'), key))),
-      ...(hours > 0 && key !== '' && { expires }),
-      ...(value('reason') !== '' && { reason: value('reason') }),
+      ...settings,
+      ...(hours > 0 && { expires: new Date(Date.now() + hours * HOUR_MS).toISOString() }),
+      ...(reason !== '' && { reason }),
     }
     const isMade =
       action === 'try'
@@ -139,10 +130,32 @@ export class LimitForm {
     if (!isMade) return
     // The same change is not made twice by accident.
     this.#form.reset()
-    this.#rule.value = body.rule
-    this.#present = ''
-    this.#showActions()
-    await this.showPresent()
+    this.#rule.value = rule
+    this.#shown = undefined
+    this.#onTarget(0)
+  }
+
+  /** Undefined if the user has to look at the form again. */
+  async #editedLimits(): Promise<
+    { readonly limits: LimitsInput; readonly billing_day?: string | undefined } | undefined
+  > {
+    const shown = this.#shown
+    const present = await this.#readPresent()
+    if (present === undefined) return undefined
+    const refuse = (text: string) => void showResult('bad', text)
+    if (present.tiers !== undefined && present.limits === undefined) {
+      const example = present.tiers[0]?.tier
+      return refuse(`Tier: choose that of this key, such as ${example}, so that its limits stay.`)
+    }
+    if (shown !== this.#shown)
+      return refuse('Nothing has changed: the form now shows the present limits. Edit them.')
+    const limits = this.#rows.read()
+    if (limits === undefined) return undefined
+    if (limits.length === 0) return refuse('Rate: add a limit, such as 100/m or unlimited.')
+    // The same limits may get another end.
+    if (!this.#rows.isEdited && !present.isOwn)
+      return refuse('These are the present limits: write others.')
+    return { limits, billing_day: present.billing_day }
   }
 
   /** A rule can be tried on some keys first. A single key can be blocked, or changed for a time. */
@@ -153,16 +166,4 @@ export class LimitForm {
     if (this.#hours.disabled !== isRule) this.#hours.value = isRule ? '0' : SUGGESTED_HOURS
     this.#hours.disabled = isRule
   }
-}
-
-/** The only limit, if it has no other properties than the form. */
-function simpleLimit(limits: readonly string[]): WrittenLimit | undefined {
-  const [, rate, count, burst = ''] = /^((\d+)\/\S+) burst (\d+)$/.exec(limits.join()) ?? []
-  return rate === undefined ? undefined : { rate, ...(burst !== count && { burst }) }
-}
-
-/** The node explains what is wrong with a text. */
-function numberOrText(text: string): number | string {
-  const number = Number(text)
-  return Number.isNaN(number) ? text : number
 }

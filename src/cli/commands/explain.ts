@@ -4,6 +4,7 @@ import { countText } from '../../base/terminal/count-text.ts'
 import { CommandError, type ExitCode } from '../../base/terminal/exit-code.ts'
 import type { OutputFormat } from '../../base/terminal/output.ts'
 import type { Terminal } from '../../base/terminal/terminal.ts'
+import { waitText } from '../../base/terminal/wait-text.ts'
 import { allotmentText } from '../../insight/allotments/allotment-of-key.ts'
 import type {
   Explanation,
@@ -14,7 +15,6 @@ import { NO_VERDICT_CAUSES, type NoVerdict } from '../../insight/keys/no-verdict
 import type { RefusalsOfKey } from '../../insight/keys/refusals/key-refusals.ts'
 import type { Mode } from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
-import { UNIT_MS } from '../../rules/values/duration.ts'
 import type { PartitionInspection } from '../../runtime/node-api.ts'
 import type { AccessOptions } from '../node-client.ts'
 import { requestObject } from '../node-requests.ts'
@@ -142,7 +142,8 @@ function ruleLines(rule: RuleExplanation, terminal: Terminal): string[] {
   ]
 }
 
-function causeLines({ blockedForMs, inDebtForMs, tier, noVerdict }: RuleExplanation): string[] {
+function causeLines(rule: RuleExplanation): string[] {
+  const { blockedForMs, inDebtForMs, refusing, tier, noVerdict } = rule
   const reach = tier === undefined ? '' : ', in all tiers'
   return [
     ...(blockedForMs
@@ -151,18 +152,10 @@ function causeLines({ blockedForMs, inDebtForMs, tier, noVerdict }: RuleExplanat
     ...(inDebtForMs && !noVerdict
       ? [`  in debt: the key owes tokens for another ${waitText(inDebtForMs)}`]
       : []),
+    ...(refusing && !noVerdict
+      ? [`  ${refusing.rate} is used up: the next check fits in ${waitText(refusing.waitMs)}`]
+      : []),
   ]
-}
-
-/** `24.0 s`. Above an hour `16 days 14 hours 5 minutes`, rounded up. */
-function waitText(ms: number): string {
-  if (ms <= UNIT_MS.h) return `${(ms / UNIT_MS.s).toFixed(1)} s`
-  const minutes = Math.ceil(ms / UNIT_MS.m)
-  const hours = Math.floor(minutes / 60)
-  return Object.entries({ day: Math.floor(hours / 24), hour: hours % 24, minute: minutes % 60 })
-    .filter(([, count]) => count > 0)
-    .map(([unit, count]) => countText(count, unit))
-    .join(' ')
 }
 
 function otherTierLines({ tier: shown, tiers = [] }: RuleExplanation): string[] {

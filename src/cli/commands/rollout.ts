@@ -4,13 +4,13 @@ import { limitsText } from '../../control/managed/views/limits-text.ts'
 import type { RolloutView } from '../../control/rollouts/rollout-view.ts'
 import type { GroupCounts } from '../../control/rollouts/trial/group-counts.ts'
 import { percentText } from '../../control/rollouts/trial/verdict.ts'
-import type { LimitsInput } from '../../rules/limits-input.ts'
 import { foldSelector } from '../../rules/matching/selector.ts'
 import { type AdminCommandOptions, requestOrFail } from '../node-client.ts'
 import { readAdmin } from '../node-requests.ts'
 import { printTable } from '../print-list.ts'
+import { type LimitsOptions, newLimits } from './limits/new-limits.ts'
 import { type AboutChange, changeQuery } from './limits/selection.ts'
-import { printReplication, type Replication, withBurst } from './limits/set.ts'
+import { printReplication, type Replication } from './limits/set.ts'
 
 const PATH = '/api/v1/rollouts'
 
@@ -21,9 +21,7 @@ interface StatusOptions extends AdminCommandOptions {
 
 type EndOptions = StatusOptions & AboutChange
 
-interface StartOptions extends EndOptions {
-  readonly limits: LimitsInput
-  readonly burst?: number
+interface StartOptions extends LimitsOptions, AboutChange {
   readonly observe: string
 }
 
@@ -35,11 +33,11 @@ interface EditResult extends Replication {
 
 /** `weir rollout start` */
 export async function startRollout(options: StartOptions, terminal: Terminal): Promise<ExitCode> {
-  const { admin, output, rule, tier, limits, burst, observe } = options
+  const { admin, output, rule, tier, observe } = options
   if ((rule === undefined) === (tier === undefined)) {
     throw new CommandError('say whose limits change: --rule or --tier', { exit: 'usage' })
   }
-  const body = { rule, tier, limits: withBurst(limits, burst), observe }
+  const body = { rule, tier, ...(await newLimits(options)), observe }
   const path = `${PATH}${changeQuery(options)}`
   const result = (await requestOrFail(admin, { method: 'POST', path, body }, options)) as EditResult
   if (output === 'json') terminal.print(JSON.stringify(result))

@@ -138,8 +138,13 @@ export class LimitEditor {
     const { store } = this.#limits
     const last = store.get(id)
     if (last === undefined) return notFound(id)
-    const { replaces } = last
-    const former = this.#limits.findWrite(id, replaces)
+    let { replaces } = last
+    let former = this.#limits.findWrite(id, replaces)
+    // A command that was repeated has changed nothing the second time.
+    while (former?.value === last.value) {
+      replaces = former.replaces
+      former = this.#limits.findWrite(id, replaces)
+    }
     if (replaces !== undefined && former === undefined) {
       const detail = 'the change before is no longer in the history: set the limits again'
       return { type: 'refused', code: 'nothing_to_undo', detail }

@@ -22,7 +22,7 @@ export class LimitIds {
   }
 
   idOf({ kind, name, key, keyHash }: Target, rule: KeyedRule): string {
-    if (keyHash !== undefined) return keyHash.slice(0, ENTRY_ID_LENGTH)
+    if (keyHash !== undefined) return this.idOfHash(keyHash)
     if (key === undefined) return hashedId(kind, name, '')
     // Normalizes the key, because some editors save an accent as a separate character.
     return hashedId(this.#secret, kind, name, canonicalKey(rule, key).normalize())
@@ -39,6 +39,11 @@ export class LimitIds {
   /** What is stored and shown of a key instead of its text. `id`: that of its limits. */
   hashOf(id: string): string {
     return `${id}${HASH_SEPARATOR}${this.secretName}`
+  }
+
+  /** The inverse of `hashOf`. */
+  idOfHash(hash: string): string {
+    return hash.slice(0, ENTRY_ID_LENGTH)
   }
 
   /** Whether the text is the hash of a key, made with this secret. */

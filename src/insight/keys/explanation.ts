@@ -13,6 +13,7 @@ import { tokensByNode } from '../../runtime/status/tokens-by-node.ts'
 import type { AllotmentOfKey } from '../allotments/allotment-of-key.ts'
 import type { NoVerdict } from './no-verdict.ts'
 import type { RefusalsOfKey } from './refusals/key-refusals.ts'
+import type { RefusingLimit } from './refusing-limit.ts'
 
 /** Explains an answer: the decision of each rule, and the counts behind it. */
 export interface Explanation {
@@ -66,6 +67,8 @@ export interface RuleExplanation {
   readonly blockedForMs?: number
   /** How long the key owes tokens, unless a block lasts longer. Only there, too. */
   readonly inDebtForMs?: number
+  /** The limit that would refuse the next check. Only there, too. */
+  readonly refusing?: RefusingLimit
   /** Only in the answer to a check without cost. */
   readonly refusals?: RefusalsOfKey
   /**

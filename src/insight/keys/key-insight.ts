@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import { isKeyEntry, parseEntry } from '../../control/managed/limit-entry.ts'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import { ruleNameOf } from '../../rules/book/counter-name.ts'
 import type { Matched } from '../../rules/book/find-limits.ts'
@@ -9,15 +10,17 @@ import type {
 } from '../../rules/evaluation/check-observer.ts'
 import { OTHER_DECISIONS, type RuleAnswer } from '../../rules/evaluation/rule-answer.ts'
 import type { ClusterQueries } from '../../runtime/cluster/cluster-queries.ts'
+import type { DescribedEvent } from '../../telemetry/timeline/copied-events.ts'
 import type { Timeline } from '../../telemetry/timeline/timeline.ts'
 import { ClusterComparison } from './comparison/cluster-comparison.ts'
 import { NodeComparison } from './comparison/node-comparison.ts'
 import { KeySearch } from './key-search.ts'
 import { ClusterRefusals } from './refusals/cluster-refusals.ts'
+import { type KeySources, withKeyTexts } from './refusals/event-keys.ts'
 import { KeyRefusals } from './refusals/key-refusals.ts'
 import { RefusalLog } from './refusals/refusal-log.ts'
 import { ClusterTopKeys } from './top/cluster-top-keys.ts'
-import { TopKeys } from './top/top-keys.ts'
+import { REPORTED_KEYS_MAX, TopKeys } from './top/top-keys.ts'
 import { ClusterPeaks } from './usage/cluster-peaks.ts'
 import { ClusterUsage } from './usage/cluster-usage.ts'
 import { LimitDemand } from './usage/limit-demand.ts'
@@ -27,7 +30,10 @@ import { UsageHistory, type UsageHistoryOptions } from './usage/usage-history.ts
 const BEHIND_SEEDS = 'the nodes behind unreached seeds'
 
 export interface KeyInsightDependencies {
-  readonly limits: Pick<ManagedLimits, 'book' | 'hashesKeys' | 'ids' | 'nowMs' | 'rule'>
+  readonly limits: Pick<
+    ManagedLimits,
+    'formerValue' | 'book' | 'hashesKeys' | 'ids' | 'nowMs' | 'rule'
+  >
   readonly queries: Pick<ClusterQueries, 'ask' | 'answer'>
   readonly self: { readonly id: string; readonly name: string }
   readonly log: Logger
@@ -60,6 +66,7 @@ export class KeyInsight implements CheckObserver {
   /** The refusals of one key in the whole cluster. */
   readonly keyRefusals: KeyRefusals
   readonly search: KeySearch
+  readonly #keySources: KeySources
   readonly #usageHistory: UsageHistory | undefined
   /** What one key has used in the last 30 days, on all nodes. */
   readonly usage: ClusterUsage
@@ -131,7 +138,25 @@ export class KeyInsight implements CheckObserver {
     const ofRefusals = { topKeys: this.#topKeys, history: refusals, queries }
     this.keyRefusals = new KeyRefusals({ ...ofRefusals, log: this.#refusalLog })
     const showsKeys = !hashesKeys
+    this.#keySources = {
+      hashOf,
+      storedKey: (hash) => {
+        const entry = parseEntry(limits.formerValue(ids.idOfHash(hash)))
+        return showsKeys && entry !== undefined && isKeyEntry(entry) ? entry.key : undefined
+      },
+      keysOf: async (rule) => {
+        if (!showsKeys) return []
+        const { rules } = await this.top.list({ order: 'refused', rule, length: REPORTED_KEYS_MAX })
+        const listed = rules.flatMap(({ keys }) => keys.flatMap(({ key }) => key ?? []))
+        return [...refusals.keysOf(rule), ...listed]
+      },
+    }
     this.search = new KeySearch({ ...ofRefusals, showsKeys })
+  }
+
+  /** See `withKeyTexts`. A node that hashes keys has no texts. */
+  withKeyTexts(events: readonly DescribedEvent[]): Promise<readonly DescribedEvent[]> {
+    return withKeyTexts(events, this.#keySources)
   }
 
   observe(answer: RuleAnswer, check: ObservedCheck, costs: ObservedCosts): void {

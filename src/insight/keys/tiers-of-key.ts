@@ -11,7 +11,7 @@ import type { Checks } from '../../runtime/checks/checks.ts'
 import { type ExplainableNode, explain, type TierOfKey } from './explanation.ts'
 import type { NoVerdict } from './no-verdict.ts'
 
-interface AskedNode {
+export interface AskedNode {
   readonly checks: Pick<
     Checks,
     'peek' | 'usage' | 'awaitsTier' | 'lastTiers' | 'lastLimits' | 'suppose'

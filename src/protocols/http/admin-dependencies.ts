@@ -22,7 +22,14 @@ export interface AdminServerDependencies extends HttpServerDependencies {
   readonly quotas: Pick<ClusterQuotas, 'list'>
   readonly keyInsight: Pick<
     KeyInsight,
-    'top' | 'refusals' | 'usage' | 'peaks' | 'keyRefusals' | 'search' | 'comparison'
+    | 'top'
+    | 'refusals'
+    | 'usage'
+    | 'peaks'
+    | 'keyRefusals'
+    | 'search'
+    | 'comparison'
+    | 'withKeyTexts'
   >
   /** Absent: inspections do not say who holds allotments of a key. */
   readonly keyAllotments?: Pick<KeyAllotments, 'find'>

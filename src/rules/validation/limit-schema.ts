@@ -45,7 +45,7 @@ export const RateValueSchema = Type.Unsafe<string | Rate>({
 
 const countSchema = (description: string) =>
   Type.Integer({
-    title: `a whole number from 0 to ${BURST_MAX}`,
+    title: `a whole number from 0 to ${BURST_MAX}, such as 20`,
     description,
     minimum: 0,
     maximum: BURST_MAX,

@@ -83,6 +83,7 @@ describe('the OpenAPI description', () => {
       '/api/v1/grants/revoke',
       '/api/v1/metrics',
       '/api/v1/overview',
+      '/api/v1/present-limits',
       '/api/v1/quotas',
       '/api/v1/rate-limits',
       '/api/v1/rate-limits/export',

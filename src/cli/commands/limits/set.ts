@@ -3,12 +3,12 @@ import { minutesOrMonths } from '../../../base/documents/suggestion.ts'
 import { CommandError, type ExitCode } from '../../../base/terminal/exit-code.ts'
 import type { Terminal } from '../../../base/terminal/terminal.ts'
 import type { LimitImpact } from '../../../insight/keys/top/limit-impact.ts'
-import type { LimitsInput } from '../../../rules/limits-input.ts'
 import { parseDuration } from '../../../rules/values/duration.ts'
 import { parseExpiry } from '../../../rules/values/timestamp.ts'
 import { type NodeRequest, requestOrFail } from '../../node-client.ts'
 import { undoImport } from './import.ts'
 import { impactText } from './limit-text.ts'
+import { type LimitsOptions, newLimits } from './new-limits.ts'
 import {
   type AboutChange,
   changeQuery,
@@ -21,24 +21,24 @@ import {
 
 type ChangeOptions = SelectionOptions & AboutChange
 
-interface SetOptions extends ChangeOptions {
-  readonly limits: LimitsInput
-  readonly burst?: number
+interface SetOptions extends LimitsOptions, AboutChange {
   readonly until?: string
   readonly billingDay?: string
 }
 
 /** `weir limits set` */
-export function setLimits(options: SetOptions, terminal: Terminal): Promise<ExitCode> {
-  const { rule, key, tier, limits, burst, until, billingDay } = options
-  if (!namesOneTarget(options)) {
+export async function setLimits(options: SetOptions, terminal: Terminal): Promise<ExitCode> {
+  const { rule, key, tier, until, billingDay } = options
+  // Beside a key, the tier is that of the key.
+  if (!namesOneTarget(key === undefined ? options : { rule, key })) {
     const message = 'say whose limits to set: --rule with or without --key, or --tier'
     throw new CommandError(message, { exit: 'usage' })
   }
+  const expires = until === undefined ? undefined : timeOf(until)
   const body = {
-    ...(tier === undefined ? { rule, key } : { tier }),
-    limits: withBurst(limits, burst),
-    ...(until !== undefined && { expires: timeOf(until) }),
+    ...(rule === undefined ? { tier } : { rule, key }),
+    ...(await newLimits(options)),
+    expires,
     ...(billingDay !== undefined && { billing_day: billingDay }),
   }
   return change({ method: 'POST', path: '', body }, options, terminal)
@@ -137,14 +137,6 @@ export function printReplication(
     )
   }
   if (missing.length > 0) terminal.printError(`nodes without the change: ${missing.join(', ')}`)
-}
-
-/** `burst`: that of the only limit. Default: its rate. */
-export function withBurst(limits: LimitsInput, burst: number | undefined): LimitsInput {
-  if (burst === undefined) return limits
-  const [limit, ...others] = typeof limits === 'string' ? [] : limits
-  if (limit !== undefined && others.length === 0) return [{ ...limit, burst }]
-  throw new CommandError('--burst needs a single rate in --limits', { exit: 'usage' })
 }
 
 /** A time as the rules file has it. A duration counts from now. */

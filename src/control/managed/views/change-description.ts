@@ -93,7 +93,7 @@ function suspendedTiers({ book }: ManagedLimits, name: string): readonly string[
       zeroQuota || (typeof limits === 'object' && limits.some(calendarUnitOf)),
   )
   return [
-    `this suspends all limits of its tier, also after a change of tier (${texts.join('; ')})`,
+    `the key keeps these limits in place of those of its tier, also after a change of tier (${texts.join('; ')})`,
     ...(hasQuotas ? ['to add to a quota and keep the tier, use "weir limits grant"'] : []),
   ]
 }

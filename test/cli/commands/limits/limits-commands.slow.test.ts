@@ -291,12 +291,12 @@ test('an import that ends early says what is stored, and how to undo it', async 
 test('limits set says what it suspends, and what applies afterwards', async () => {
   const acme = ['--rule', 'api', '--key', 'acme']
   expect(await weir('set', ...acme, '--limits', '50/month')).toContain(
-    'this suspends all limits of its tier, also after a change of tier (free: 5/m burst 5)',
+    'the key keeps these limits in place of those of its tier, also after a change of tier (free: 5/m burst 5)',
   )
   expect(await weir('block', ...acme, '--until', '2099-12-31')).toMatch(/\nafterwards: 50\/month$/)
   expect(await weir('list')).toContain('2100-01-01T00:00:00.000Z, then 50/month')
   await run(['reset', ...acme, '--admin', admin], terminal)
-  expect(terminal.printed.at(-1)).toMatch(/weir limits block --rule api --key acme --until 1s$/)
+  expect(terminal.printed.at(-1)).toMatch(/weir limits rm --rule api --key acme$/)
 })
 
 test('limits grant adds to a quota once, until limits revoke', async () => {

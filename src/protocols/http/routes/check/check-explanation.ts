@@ -6,6 +6,7 @@ import {
   type RuleExplanation,
 } from '../../../../insight/keys/explanation.ts'
 import type { KeyRefusals } from '../../../../insight/keys/refusals/key-refusals.ts'
+import { findRefusingLimit } from '../../../../insight/keys/refusing-limit.ts'
 import { findKeyInUse, type LimitsOfKey } from '../../../../insight/keys/tiers-of-key.ts'
 import type { RuleAnswer, RuleCheckResult } from '../../../../rules/evaluation/rule-answer.ts'
 import type { Checks } from '../../../../runtime/checks/checks.ts'
@@ -14,7 +15,7 @@ import { checkContext, toCheckInput, toRuleCheck, withSteps } from './check-inpu
 import type { SingleCheck } from './check-schema.ts'
 
 export interface ExplanationSources {
-  readonly status: Pick<Status, 'book' | 'cluster' | 'inspect'>
+  readonly status: Pick<Status, 'book' | 'cluster' | 'inspect' | 'nowMs'>
   readonly checks: Checks
   readonly keyRefusals: Pick<KeyRefusals, 'find'> | undefined
   readonly keyAllotments: Pick<KeyAllotments, 'find'> | undefined
@@ -66,7 +67,7 @@ export async function answerQuestion(
 /** Adds to each explained rule how often it has refused the key, and who holds its allotments. */
 async function addReports(
   explained: RuleCheckResult & { explain?: Explanation },
-  { checks, keyRefusals, keyAllotments }: ExplanationSources,
+  { status, checks, keyRefusals, keyAllotments }: ExplanationSources,
   { tiers, limits, noVerdict }: LimitsOfKey = { tiers: [] },
 ): Promise<void> {
   if (explained.type === 'rejected') return
@@ -74,13 +75,15 @@ async function addReports(
   await Promise.all(
     rules.map(async (one, at) => {
       if (one.key === undefined) return
+      const answer = explained.each?.[at] ?? explained
+      const refusing = findRefusingLimit(status.book, answer, status.nowMs)
       const [refusals, allotments, cause] = await Promise.all([
         keyRefusals?.find(one.rule, one.key),
         keyAllotments?.find(one.hash),
-        findCause(checks, explained.each?.[at] ?? explained, one.key),
+        findCause(checks, answer, one.key),
       ])
       Object.assign(one, { refusals, parts: allotments }, cause, tiers.length > 0 && { tiers })
-      Object.assign(one, { noVerdict, lastLimits: limits })
+      Object.assign(one, { noVerdict, lastLimits: limits, refusing })
     }),
   )
 }

@@ -333,6 +333,14 @@ const ExplanationBody = Type.Object({
       ),
       blockedForMs: Type.Optional(Type.Integer()),
       inDebtForMs: Type.Optional(Type.Integer()),
+      refusing: Type.Optional(
+        Type.Object(
+          { rate: Type.String(), waitMs: Type.Integer() },
+          {
+            description: 'the limit that would refuse the next check, and the longest wait for it',
+          },
+        ),
+      ),
       tiers: Type.Optional(
         Type.Array(
           Type.Object({

@@ -11,21 +11,11 @@ export function unblockAdvice(book: RuleBook, matched: Matched): string {
     const source = override === undefined ? 'a limit of 0' : 'an override'
     return `${source} in the rules file blocks this key: change it there, or replace it with: weir limits set --rule ${rule.name} --key ${shellWord(key)} --limits <rate>`
   }
-  const target = blockedTarget(book, matched)
-  // `rm` would also remove the limits that the block has interrupted. So a block of one second replaces it.
-  const command = isInterruption(book, matched) ? `block ${target} --until 1s` : `rm ${target}`
-  return `an operator has blocked this key: lift the block with: weir limits ${command}`
+  return `an operator has blocked this key: lift the block with: weir limits rm ${blockedTarget(book, matched)}`
 }
 
 /** The flags that name what the operator has blocked: a key, a tier or the whole rule. */
 function blockedTarget(book: RuleBook, { rule, tier, override }: Matched): string {
   if (override !== undefined) return `--rule ${rule.name} --key ${shellWord(override.key)}`
   return tier !== undefined && book.isTierChanged(tier) ? `--tier ${tier}` : `--rule ${rule.name}`
-}
-
-/** Whether the block expires, and the key then has limits of its own again. */
-function isInterruption(book: RuleBook, { rule, key, override }: Matched): boolean {
-  if (override?.expiresMs === undefined) return false
-  const later = book.named(rule.name, key, () => undefined, override.expiresMs)
-  return later?.override?.key === override.key
 }

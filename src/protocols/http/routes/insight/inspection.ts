@@ -1,17 +1,28 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { Type } from 'typebox'
+import {
+  presentLimitsOfKey,
+  presentLimitsOfRule,
+  presentLimitsOfTier,
+} from '../../../../insight/keys/present-limits.ts'
+import { findRefusingLimit } from '../../../../insight/keys/refusing-limit.ts'
 import { findKeyInUse, findPresentUsage } from '../../../../insight/keys/tiers-of-key.ts'
 import { problem } from '../../../server/problem.ts'
 import { addRoute } from '../../add-route.ts'
 import type { AdminServerDependencies } from '../../admin-dependencies.ts'
 import { sendProblem } from '../../errors/send-problem.ts'
-import { NamedTier, NoQuery, strictObject } from '../shared-schemas.ts'
-import { assertKnownTier } from './query-values.ts'
+import { NamedTier, NoQuery, optionalText, strictObject } from '../shared-schemas.ts'
+import { assertKnownRule, assertKnownTier } from './query-values.ts'
 
 const KeyParams = strictObject({ key: Type.String() })
 const rule = Type.String({ description: 'the name of a rule' })
 const RuleQuery = strictObject({ rule, tier: NamedTier })
 const KeyQuery = strictObject({ rule, key: Type.String(), tier: NamedTier })
+const TargetQuery = strictObject({
+  rule: optionalText('the name of a rule'),
+  key: optionalText('without it, the limits of the rule'),
+  tier: optionalText('without a rule, the limits of this tier; with a key, its tier'),
+})
 
 /** What a node knows about a key, its cluster and itself. */
 export function addInspectionRoutes(
@@ -37,10 +48,12 @@ export function addInspectionRoutes(
     const { rule: name, tier, override, rollout } = inspection
     const source = override === undefined ? undefined : { key: override }
     const change = status.book.changeOf({ rule: { name }, tier, override: source })
-    const [present, refusals, allotments] = await Promise.all([
+    const [present, refusals, allotments, answer, blockedForMs] = await Promise.all([
       findPresentUsage({ checks, status }, { rule: ruleName, key }, found),
       keyInsight.keyRefusals.find(name, inspection.key),
       keyAllotments?.find(inspection.hash),
+      checks.suppose({ rule: ruleName, key, tier: found.tier, limits }),
+      checks.blockedForMs(ruleName, key),
     ])
     // `change` describes the former limits. It is left out if the key already has those of a
     // rollout.
@@ -52,6 +65,10 @@ export function addInspectionRoutes(
       lastLimits: limits,
       noVerdict,
       usage: present?.usage,
+      ...(answer.type === 'answer' && {
+        refusing: findRefusingLimit(status.book, answer, status.nowMs),
+      }),
+      ...(blockedForMs > 0 && { blockedForMs }),
       refusals,
       parts: allotments,
     })
@@ -69,6 +86,20 @@ export function addInspectionRoutes(
     params: KeyParams,
     querystring: RuleQuery,
     handler: ({ params, query }, reply) => inspect(reply, query.rule, params.key, query.tier),
+  })
+
+  addRoute(app, 'GET', '/api/v1/present-limits', {
+    summary: 'Show the limits that a change of a key, a rule or a tier would replace',
+    querystring: TargetQuery,
+    handler: async ({ query: { rule, key, tier } }, reply) => {
+      const { book } = status
+      if (rule === undefined) return reply.send(presentLimitsOfTier(book, tier ?? ''))
+      assertKnownRule(book, rule)
+      if (!key) return reply.send(presentLimitsOfRule(book, rule))
+      assertKnownTier(book, rule, tier)
+      const target = { rule, key, ...(tier !== undefined && { tier }) }
+      return reply.send(await presentLimitsOfKey({ checks, status }, target))
+    },
   })
 
   addRoute(app, 'GET', '/api/v1/cluster', {

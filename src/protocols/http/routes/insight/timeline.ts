@@ -42,14 +42,15 @@ const TimelineBody = Type.Unsafe<EventList>(
 /** What has happened in the cluster. */
 export function addTimelineRoute(
   app: FastifyInstance,
-  { timeline }: AdminServerDependencies,
+  { timeline, keyInsight }: AdminServerDependencies,
 ): void {
   addRoute(app, 'GET', '/api/v1/events', {
     summary: 'List what has happened in the cluster in the last 30 days',
     querystring: TimelineQuery,
     response: { 200: TimelineBody },
     handler: async ({ query: { limit = `${COUNT}`, since = SINCE } }, reply) => {
-      return reply.send(await timeline.list(Number(limit), parseStoredTime(since)))
+      const { events, missing } = await timeline.list(Number(limit), parseStoredTime(since))
+      return reply.send({ events: await keyInsight.withKeyTexts(events), missing })
     },
   })
 }

@@ -1,0 +1,131 @@
+import { beforeEach, expect, test } from 'vitest'
+import { run } from '../../../../src/cli/program.ts'
+import { nodesToClose } from '../../../support/in-process/nodes-to-close.ts'
+import type { TestNode } from '../../../support/in-process/test-node.ts'
+import { RecordedTerminal } from '../../recorded-terminal.ts'
+
+// The jobs of support on the command line, against a real node.
+
+const RULES = {
+  tiers: {
+    free: { limits: [{ rate: '10/m' }, { rate: '1000/month' }] },
+    pro: { limits: [{ rate: '100/m' }, { rate: '50000/month' }] },
+  },
+  rules: [
+    {
+      name: 'api',
+      limits: [
+        { rate: '6/h', burst: 3 },
+        { rate: '500/month', timezone: 'Europe/Berlin' },
+      ],
+    },
+    { name: 'plans', tier: '{descriptor.plan}', tier_default: 'free' },
+    { name: 'one', limits: [{ rate: '5/m', algorithm: 'sliding-window' }] },
+  ],
+}
+
+const nodes = nodesToClose()
+let node: TestNode
+let admin: string
+
+beforeEach(async () => {
+  node = await nodes.create({ name: 'solo', rules: RULES })
+  admin = await node.listenAdmin('127.0.0.1:0')
+})
+
+/** `words`: separated by single spaces. */
+async function weir(words: string, ...more: string[]) {
+  const terminal = new RecordedTerminal()
+  const address = words.startsWith('explain') ? '--url' : '--admin'
+  const url = address === '--url' ? await node.listen('127.0.0.1:0') : admin
+  const exit = await run([...words.split(' '), ...more, address, url], terminal)
+  return { exit, printed: terminal.printed.join('\n'), errors: terminal.errors.join('\n') }
+}
+
+async function stored(words: string): Promise<unknown> {
+  const { printed, errors } = await weir(`limits set ${words} --output json`)
+  return printed === '' ? errors : JSON.parse(printed).limits
+}
+
+const QUOTA = { rate: '500/month', timezone: 'Europe/Berlin' }
+
+test.each([
+  [
+    '--rule api --key a --limits 900/month',
+    [
+      { rate: '6/h', burst: 3 },
+      { ...QUOTA, rate: '900/month' },
+    ],
+  ],
+  ['--rule api --key a --limits 60/h --burst 9', [{ rate: '60/h', burst: 9 }, QUOTA]],
+  ['--rule api --key a-* --limits 60/60m', [{ rate: '60/60m' }, QUOTA]],
+  ['--rule api --limits 60/h', [{ rate: '60/h' }, QUOTA]],
+  ['--tier Pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
+  ['--rule plans --key a --tier pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
+  ['--rule one --key a --limits 9/m', [{ rate: '9/m', algorithm: 'sliding-window' }]],
+  ['--rule one --key a --limits 9/month', [{ rate: '9/month' }]],
+  ['--rule api --key a --limits [{"rate":"60/h"}]', [{ rate: '60/h' }]],
+  ['--rule api --key a --limits 0/s', [{ rate: '0/s' }]],
+])('limits set %s', async (words, limits) => {
+  expect(await stored(words)).toEqual(limits)
+})
+
+test('a rate that fits none of several limits is refused, with a list that adds it', async () => {
+  const { exit, errors } = await weir('limits set --rule api --key a --limits 5/s')
+  expect(exit).toBe('usage')
+  const [, list] = /such as --limits '(.+)'/.exec(errors) ?? []
+  expect(await stored(`--rule api --key a --limits ${list}`)).toEqual([
+    { rate: '6/h', burst: 3 },
+    { rate: '5/s' },
+    QUOTA,
+  ])
+})
+
+test('a key keeps the quota of the tier of its checks, and no tier is guessed', async () => {
+  const raise = '--rule plans --key a --limits 300/m'
+  expect(await stored(raise)).toContain('the tier of this key is not known')
+  await node.check({ rule: 'plans', key: 'a', descriptor: () => 'pro' })
+  expect(await stored(raise)).toEqual([{ rate: '300/m' }, { rate: '50000/month' }])
+})
+
+test('a grant does not become a part of the new limits', async () => {
+  await weir('limits grant --rule api --key a --amount 7 --id ticket')
+  expect(await stored('--rule api --key a --limits 60/h')).toEqual([{ rate: '60/h' }, QUOTA])
+})
+
+test('a change during a block keeps the other limits that the block covers', async () => {
+  await weir('limits set --rule api --key a --limits 900/month')
+  await weir('limits block --rule api --key a --until 1h')
+  await weir('limits set --rule api --key a --limits 60/h')
+  const { printed } = await weir('limits rm --rule api --key a')
+  expect(printed).toContain('-> 60/h burst 60 and 900/month Europe/Berlin')
+})
+
+test('a raise for some time is back after a block', async () => {
+  await weir('limits set --rule one --key a --limits 9/m --until 1h')
+  await weir('limits block --rule one --key a')
+  await weir('limits rm --rule one --key a')
+  expect(await node.check({ rule: 'one', key: 'a' })).toMatchObject({ limit: 9 })
+})
+
+test('a rollout keeps the other limits', async () => {
+  const { printed } = await weir('rollout start --rule api --limits 60/h')
+  expect(printed).toContain('-> 60/h burst 60 and 500/month Europe/Berlin')
+})
+
+test('one undo takes back a command that was given twice', async () => {
+  for (const rate of ['7/m', '8/m', '8/m']) await stored(`--rule one --key a --limits ${rate}`)
+  await weir('limits undo --rule one --key a')
+  expect(await node.check({ rule: 'one', key: 'a' })).toMatchObject({ limit: 7 })
+})
+
+test('a space at the end of a key is shown', async () => {
+  const { errors } = await weir('limits block --rule one --key', 'a ')
+  expect(errors).toContain('--key "a " begins or ends with a space, so it is another key than "a"')
+})
+
+test('explain names the limit that refuses, and the wait', async () => {
+  await node.check({ rule: 'api', key: 'a', cost: 3 })
+  const { printed } = await weir('explain --rule api --key a')
+  expect(printed).toMatch(/6\/h is used up: the next check fits in (5\d\d\.\d|600\.0) s/)
+})
