@@ -7,7 +7,7 @@ import {
 } from '../../../src/protocols/http/routes/check/check-schema.ts'
 import { PROBLEM_MEDIA_TYPE, PROBLEMS } from '../../../src/protocols/server/problem.ts'
 import { buildServers } from '../http/http-servers.ts'
-import { ClusterBody, InspectionBody, StatusBody } from './status-schemas.ts'
+import { ClusterBody, InspectionBody, PresentLimitsBody, StatusBody } from './status-schemas.ts'
 
 /** Methods that OpenAPI has a place for. Doors that take any take these, too. */
 const METHODS = ['get', 'put', 'post', 'delete', 'options', 'head', 'patch', 'trace']
@@ -135,6 +135,7 @@ const ANSWERS: Readonly<Record<string, Json>> = {
   '/api/v1/cluster': answered(ClusterBody),
   '/api/v1/debug': answered(InspectionBody),
   '/api/v1/debug/{key}': answered(InspectionBody),
+  '/api/v1/present-limits': answered(PresentLimitsBody),
   '/api/v1/rate-limits/export': answeredText('One limit per line.', NDJSON, 'text/csv'),
   '/api/v1/backup': answeredText('A backup.', 'application/octet-stream'),
   '/api/v1/rate-limits/import': IMPORT_EVENTS,

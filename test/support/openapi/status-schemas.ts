@@ -149,7 +149,7 @@ const LimitInspection = Type.Object({
 
 const optionalText = Type.Optional(Type.String())
 const optionalFlag = Type.Optional(Type.Boolean())
-const { change, tiers, refusals, parts } =
+const { change, tiers, refusals, parts, refusing, blockedForMs } =
   AnswerBody.properties.explain.properties.rules.items.properties
 
 export const InspectionBody = Type.Object({
@@ -171,6 +171,18 @@ export const InspectionBody = Type.Object({
   tiers,
   refusals: Type.Optional(Type.Object({ ...refusals.properties, logHashes: texts })),
   parts,
+  refusing,
+  blockedForMs,
+})
+
+const WrittenLimits = Type.Unknown({ description: 'as `limits` in a rules file' })
+
+export const PresentLimitsBody = Type.Object({
+  limits: Type.Optional(WrittenLimits),
+  isOwn: optionalFlag,
+  billing_day: optionalText,
+  tiers: Type.Optional(Type.Array(Type.Object({ tier: Type.String(), limits: WrittenLimits }))),
+  tier: optionalText,
 })
 
 /** The type of a value after JSON, which has neither `readonly` nor `undefined`. */
