@@ -76,3 +76,12 @@ test('the failed checks are those of the scale-in in real time', () => {
   const [percent] = numbersIn([benchmarks], /([\d.]+) % of 300 checks\/s fail/)
   expect(README).toContain(`no processor time left: [${percent} %]`)
 })
+
+test('the failover of Redis takes as long as it was measured', () => {
+  const failovers = rowsOf(readRepositoryFile('bench/COMPARISONS.md'))
+    .filter(([situation = '']) => /is killed$|falls silent$/.test(situation))
+    .flatMap((row) => row.slice(2, 4))
+  const seconds = numbersIn(failovers, / in ([\d.]+) s/)
+  const range = `${Math.floor(Math.min(...seconds))} to ${Math.ceil(Math.max(...seconds))}`
+  expect(README).toContain(`all checks fail for ${range} s`)
+})

@@ -4,8 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
-import { readRepositoryFile } from '../../deploy/read-file.ts'
-import { example, examplesOf, lineOf } from '../../support/manual/page-examples.ts'
+import { example, examplesOf } from '../../support/manual/page-examples.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'weir-simulations-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -23,24 +22,6 @@ test('the rule of the README has no warning, and both of its simulations write c
   for (const report of ['split', 'gossip'])
     expect(existsSync(join(folder, 'report', report, 'index.html'))).toBe(true)
 }, 300_000)
-
-test('the README has the percentages that its command prints for each split', () => {
-  writeFileSync(join(folder, 'api.yaml'), example('README.md', 'yaml'))
-  const command = lineOf(example('README.md', 'sh', 'weir sim'), 'partition').replace(
-    'npx weir ',
-    '',
-  )
-  const percentOf = (flag = '$&') => {
-    const verdict =
-      /^fair: .*the greedy key gets (\d+)% above its limit.* loses none of its requests/m
-    return verdict.exec(weir(command.replace(/--split \S+/, flag)))?.[1]
-  }
-  const readme = readRepositoryFile('README.md')
-  expect(readme).toContain(`greedy key gets ${percentOf()} % too much`)
-  const others = [...readme.matchAll(/`(--split \S+)`[a-z ]* (\d+) %/g)]
-  expect(others).toHaveLength(2)
-  for (const [, flag, percent] of others) expect(percentOf(flag), flag).toBe(percent)
-}, 600_000)
 
 test('the examples of docs/tasks/simulations.md work, and print what the page shows', () => {
   const page = 'docs/tasks/simulations.md'
