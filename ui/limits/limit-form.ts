@@ -26,6 +26,8 @@ export class LimitForm {
   readonly #rows = new LimitRows()
   /** The limits with which the rows began, in JSON. */
   #shown: string | undefined
+  /** When the present limits end. */
+  #presentEnd: string | undefined
   #typingTimer: ReturnType<typeof setTimeout> | undefined
   #isSubmitting = false
 
@@ -86,6 +88,7 @@ export class LimitForm {
     this.#showTiers(present)
     const text = JSON.stringify(present.limits ?? null)
     if (text !== this.#shown) this.#rows.show(present.limits)
+    this.#showEnd(present)
     this.#shown = text
     this.#rows.isLocked = false
     return present
@@ -107,18 +110,31 @@ export class LimitForm {
     this.#tier.value = tiers.length > 0 ? chosen : ''
   }
 
+  /** All limits of a key end together, so an edit of one would otherwise prolong the others. */
+  #showEnd({ expires }: PresentLimits): void {
+    if (expires === this.#presentEnd) return
+    this.#presentEnd = expires
+    const option = byId<HTMLOptionElement>('limit-present-end')
+    const wasChosen = option.selected
+    option.hidden = expires === undefined
+    option.disabled = expires === undefined
+    option.text = expires ? `as now, until ${new Date(expires).toLocaleString()}` : ''
+    if (expires !== undefined) option.selected = true
+    else if (wasChosen) this.#hours.value = SUGGESTED_HOURS
+  }
+
   async #submit(action: string): Promise<void> {
     const values = new FormData(this.#form)
     const [rule, key] = [this.#rule.value, this.#key.value]
     const settings = action === 'block' ? { limits: BLOCKED } : await this.#editedLimits()
     if (settings === undefined) return
-    const hours = Number(values.get('hours'))
+    const expires = this.#chosenEnd
     const reason = `${values.get('reason') ?? ''}`.trim()
     const body = {
       rule,
       ...(key !== '' && { key }),
       ...settings,
-      ...(hours > 0 && { expires: new Date(Date.now() + hours * HOUR_MS).toISOString() }),
+      ...(expires !== undefined && { expires }),
       ...(reason !== '' && { reason }),
     }
     const isMade =
@@ -133,6 +149,12 @@ export class LimitForm {
     this.#rule.value = rule
     this.#shown = undefined
     this.#onTarget(0)
+  }
+
+  get #chosenEnd(): string | undefined {
+    if (this.#hours.value === 'present') return this.#presentEnd
+    const hours = Number(this.#hours.value)
+    return hours > 0 ? new Date(Date.now() + hours * HOUR_MS).toISOString() : undefined
   }
 
   /** Undefined if the user has to look at the form again. */
@@ -152,6 +174,9 @@ export class LimitForm {
     const limits = this.#rows.read()
     if (limits === undefined) return undefined
     if (limits.length === 0) return refuse('Rate: add a limit, such as 100/m or unlimited.')
+    const zero = this.#key.value === '' ? undefined : keptZero(present.limits, limits)
+    if (zero !== undefined)
+      return refuse(`Rate: ${zero} would block this key, also with grants. Raise or remove it.`)
     // The same limits may get another end.
     if (!this.#rows.isEdited && !present.isOwn)
       return refuse('These are the present limits: write others.')
@@ -166,4 +191,11 @@ export class LimitForm {
     if (this.#hours.disabled !== isRule) this.#hours.value = isRule ? '0' : SUGGESTED_HOURS
     this.#hours.disabled = isRule
   }
+}
+
+/** In a plan, a quota of 0 admits granted tokens. In the limits of a key, it is a block. */
+function keptZero(present: LimitsInput | undefined, edited: LimitsInput): string | undefined {
+  const ratesOf = (limits?: LimitsInput) =>
+    typeof limits === 'object' ? limits.map(({ rate }) => `${rate}`) : []
+  return ratesOf(present).find((rate) => rate.startsWith('0/') && ratesOf(edited).includes(rate))
 }

@@ -141,11 +141,12 @@ export class KeyInsight implements CheckObserver {
     this.#keySources = {
       hashOf,
       storedKey: (hash) => {
+        if (!isHash(hash)) return undefined
         const entry = parseEntry(limits.formerValue(ids.idOfHash(hash)))
         return showsKeys && entry !== undefined && isKeyEntry(entry) ? entry.key : undefined
       },
       keysOf: async (rule) => {
-        if (!showsKeys) return []
+        if (!showsKeys || logsKeys) return []
         const { rules } = await this.top.list({ order: 'refused', rule, length: REPORTED_KEYS_MAX })
         const listed = rules.flatMap(({ keys }) => keys.flatMap(({ key }) => key ?? []))
         return [...refusals.keysOf(rule), ...listed]

@@ -14,6 +14,7 @@ const RULES = `version: 1
 tiers:
   free: { limits: [{ rate: 10/m }, { rate: 1000/month }] }
   pro: { limits: [{ rate: 100/m }, { rate: 50000/month }] }
+  prepaid: { limits: [{ rate: 10/m }, { rate: 0/month }] }
 rules:
   - { name: api, limits: [{ rate: 6/h, burst: 3 }, { rate: 500/month }] }
   - { name: plans, tier: '{descriptor.plan}', tier_default: free }
@@ -101,6 +102,29 @@ test('a higher rate keeps the quota of the plan', async ({ skip }) => {
   await rates.first().fill('300/m')
   await button(page, 'Set limit').click()
   await expect.poll(() => storedLimits('plans', 'paying')).toBe('300/m and 50000/month')
+})
+
+test('a higher rate does not prolong a raise of the quota', async ({ skip }) => {
+  const page = await open(skip)
+  const expires = new Date(Date.now() + 2 * 3_600_000).toISOString()
+  const limits = [{ rate: '6/h' }, { rate: '900/month' }]
+  await changeLimit(cluster.named('n1'), 'POST', '', { rule: 'api', key: 'brief', limits, expires })
+  await (await edit(page, 'api', 'brief', ['6/h', '900/month'])).first().fill('60/h')
+  await button(page, 'Set limit').click()
+  await expect.poll(() => storedLimits('api', 'brief')).toBe('60/h and 900/month')
+  const url = `${cluster.named('n3').admin}/api/v1/rate-limits?rule=api&key=brief`
+  expect((await fetchJson<LimitPage>(url)).limits).toMatchObject([{ expires }])
+})
+
+test('a higher rate does not block a key whose plan has a quota of 0', async ({ skip }) => {
+  const page = await open(skip)
+  await edit(page, 'plans', 'granted', [''])
+  await page.locator('#limit-tier').selectOption('prepaid')
+  await expectRates(page, ['10/m', '0/month'])
+  await page.getByLabel('Rate').first().fill('100/m')
+  await button(page, 'Set limit').click()
+  await page.getByText('Rate: 0/month would block this key').waitFor()
+  expect(await storedLimits('plans', 'granted')).toBeUndefined()
 })
 
 test('a key without checks gets no limits of a guessed plan', async ({ skip }) => {

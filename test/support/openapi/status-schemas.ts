@@ -181,6 +181,8 @@ export const PresentLimitsBody = Type.Object({
   limits: Type.Optional(WrittenLimits),
   isOwn: optionalFlag,
   billing_day: optionalText,
+  expires: optionalText,
+  temporary: Type.Optional(WrittenLimits),
   tiers: Type.Optional(Type.Array(Type.Object({ tier: Type.String(), limits: WrittenLimits }))),
   tier: optionalText,
 })

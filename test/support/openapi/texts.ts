@@ -92,7 +92,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   'get /api/v1/top': ['Without `rule`, it lists up to 20 rules. Nodes have one second to answer.'],
   'get /api/v1/present-limits': [
     'They lack grants and blocks. `limits` is absent if it depends on a tier that is not known: name one of `tiers` in the parameter `tier`.',
-    '`isOwn` means that an override or a change at run time gives them to the key.',
+    '`isOwn` means that an override or a change at run time gives them to the key. If they end at `expires`, `temporary` has those that do not apply afterwards.',
   ],
   'get /api/v1/usage': [
     '`isTierAssumed` means that the key may have another tier: name it in the parameter `tier`.',

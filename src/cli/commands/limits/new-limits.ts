@@ -1,9 +1,11 @@
+import { isDeepStrictEqual } from 'node:util'
 import { CommandError } from '../../../base/terminal/exit-code.ts'
 import { shellWord } from '../../../base/terminal/shell-word.ts'
 import { limitsText } from '../../../control/managed/views/limits-text.ts'
 import type { PresentLimits } from '../../../insight/keys/present-limits.ts'
 import type { LimitInput, LimitsInput } from '../../../rules/limits-input.ts'
 import { parseRate } from '../../../rules/values/rate.ts'
+import { parseExpiry } from '../../../rules/values/timestamp.ts'
 import { requestOrFail } from '../../node-client.ts'
 import { queryText } from '../../node-requests.ts'
 import type { SelectionOptions } from './selection.ts'
@@ -17,42 +19,94 @@ export interface LimitsOptions extends SelectionOptions {
 /** What a change has to store. A list replaces all limits. A single rate changes one, and keeps the rest. */
 export async function newLimits(
   options: LimitsOptions,
+  expires?: string,
 ): Promise<{ readonly limits: LimitsInput; readonly billing_day?: string | undefined }> {
   const { admin, rule, key, tier, limits, burst } = options
   if (typeof limits === 'string' || !('rate' in limits)) return { limits: withBurst(limits, burst) }
   const edited = { ...limits, ...(burst !== undefined && { burst }) }
-  const rate = parseRate(limits.rate)
-  // The node explains a wrong rate. A rate of 0 blocks, so no other limit applies.
-  if ('code' in rate || (rate.count === 0 && 'periodMs' in rate)) return { limits: [edited] }
+  // The node explains a wrong rate. After a block, no other limit applies.
+  if (rateOf(edited) === undefined || isBlocking(edited)) return { limits: [edited] }
   const path = `/api/v1/present-limits${queryText({ rule, key, tier })}`
   const present = (await requestOrFail(admin, { method: 'GET', path }, options)) as PresentLimits
   const { tiers = [], billing_day } = present
-  const hasSeveral = tiers.some((one) => typeof one.limits !== 'string' && one.limits.length > 1)
-  if (present.limits === undefined && hasSeveral) {
+  const keepsSome = (one: LimitsInput) => {
+    const list = countedLimits(one)
+    return list.length > 1 || list.some((limit) => kindOf(limit) !== kindOf(edited))
+  }
+  if (present.limits === undefined && tiers.some((one) => keepsSome(one.limits))) {
     const message = `the tier of this key is not known, so neither are its other limits: name it, such as --tier ${shellWord(tiers[0]?.tier ?? '')}`
     throw new CommandError(message, { exit: 'usage' })
   }
-  const list = typeof present.limits === 'object' ? present.limits : []
-  return { limits: withEdited(list, edited), billing_day }
+  const before = countedLimits(present.limits)
+  const after = withEdited(before, edited)
+  const kept = after.filter((one) => before.includes(one))
+  if (key !== undefined) assertCanKeep(kept, after, present, expires)
+  return { limits: after, billing_day }
 }
 
-/** The edited limit takes the place of the one with the same period, or else of the only one. */
-export function withEdited(present: readonly LimitInput[], edited: LimitInput): LimitInput[] {
+/** A copy of a limit must mean the same among the limits of a key, which all end together. */
+function assertCanKeep(
+  kept: readonly LimitInput[],
+  all: readonly LimitInput[],
+  { temporary = [], expires: presentEnd }: PresentLimits,
+  expires: string | undefined,
+): void {
+  const zero = kept.find((one) => rateOf(one)?.count === 0)
+  if (zero !== undefined) {
+    const message = `a copy of ${zero.rate} would block this key, also with grants: give the key another tier, or list all limits that shall apply, such as --limits ${shellWord(JSON.stringify(all.filter((one) => one !== zero)))}`
+    throw new CommandError(message, { exit: 'usage' })
+  }
+  const prolonged = kept.filter((one) => temporary.some((other) => isDeepStrictEqual(one, other)))
+  if (prolonged.length === 0 || endMsOf(expires) <= endMsOf(presentEnd)) return
+  const message = `this key has ${limitsText(prolonged)} only for a time, and the change would prolong that: add --until ${presentEnd}, or list all limits that shall apply, such as --limits ${shellWord(JSON.stringify(all))}`
+  throw new CommandError(message, { exit: 'usage' })
+}
+
+function endMsOf(expires = ''): number {
+  return parseExpiry(expires) ?? Number.POSITIVE_INFINITY
+}
+
+/**
+ * The edited limit takes the place of the one with the same period, or else of the only one. It is
+ * added if all are of another kind, so a rate never replaces a quota.
+ */
+function withEdited(present: readonly LimitInput[], edited: LimitInput): LimitInput[] {
   const [same, ...others] = present.filter((one) => periodOf(one) === periodOf(edited))
   if (same !== undefined && others.length === 0) {
     const { burst: _, ...settings } = same
     return present.map((one) => (one === same ? { ...settings, ...edited } : one))
   }
-  if (present.length <= 1) return [edited]
+  if (present.every((one) => kindOf(one) !== kindOf(edited))) return [...present, edited]
+  if (present.length === 1) return [edited]
   const example = shellWord(JSON.stringify([...present.slice(0, -1), edited, ...present.slice(-1)]))
   const message = `--limits ${edited.rate} does not say which of these limits it replaces: ${limitsText(present)}. Use the period of one of them, or list all that shall apply, such as --limits ${example}`
   throw new CommandError(message, { exit: 'usage' })
 }
 
-function periodOf({ rate }: LimitInput): string | number | undefined {
+/** New limits take the place of a block in the rules. */
+function countedLimits(limits: LimitsInput | undefined): readonly LimitInput[] {
+  return typeof limits === 'object' && !limits.some(isBlocking) ? limits : []
+}
+
+/** `0/month` is a quota that grants can raise. */
+function isBlocking(limit: LimitInput): boolean {
+  return kindOf(limit) === 'rate' && rateOf(limit)?.count === 0
+}
+
+function kindOf(limit: LimitInput): 'rate' | 'quota' | 'permits' {
+  const rate = rateOf(limit)
+  if (rate === undefined) return 'permits'
+  return 'unit' in rate ? 'quota' : 'rate'
+}
+
+function periodOf(limit: LimitInput): string | number | undefined {
+  const rate = rateOf(limit)
+  return rate && ('unit' in rate ? rate.unit : rate.periodMs)
+}
+
+function rateOf({ rate }: LimitInput) {
   const parsed = typeof rate === 'string' ? parseRate(rate) : rate
-  if (parsed === undefined || 'code' in parsed) return undefined
-  return 'unit' in parsed ? parsed.unit : parsed.periodMs
+  return parsed === undefined || 'code' in parsed ? undefined : parsed
 }
 
 function withBurst(limits: LimitsInput, burst: number | undefined): LimitsInput {

@@ -37,7 +37,7 @@ export async function setLimits(options: SetOptions, terminal: Terminal): Promis
   const expires = until === undefined ? undefined : timeOf(until)
   const body = {
     ...(rule === undefined ? { tier } : { rule, key }),
-    ...(await newLimits(options)),
+    ...(await newLimits(options, expires)),
     expires,
     ...(billingDay !== undefined && { billing_day: billingDay }),
   }

@@ -10,6 +10,7 @@ const RULES = {
   tiers: {
     free: { limits: [{ rate: '10/m' }, { rate: '1000/month' }] },
     pro: { limits: [{ rate: '100/m' }, { rate: '50000/month' }] },
+    prepaid: { limits: [{ rate: '10/m' }, { rate: '0/month' }] },
   },
   rules: [
     {
@@ -21,6 +22,8 @@ const RULES = {
     },
     { name: 'plans', tier: '{descriptor.plan}', tier_default: 'free' },
     { name: 'one', limits: [{ rate: '5/m', algorithm: 'sliding-window' }] },
+    { name: 'quota', limits: [{ rate: '500/month' }] },
+    { name: 'closed', limits: [{ rate: '0/s' }] },
   ],
 }
 
@@ -63,7 +66,11 @@ test.each([
   ['--tier Pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
   ['--rule plans --key a --tier pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
   ['--rule one --key a --limits 9/m', [{ rate: '9/m', algorithm: 'sliding-window' }]],
-  ['--rule one --key a --limits 9/month', [{ rate: '9/month' }]],
+  ['--rule one --key a --limits 9/h', [{ rate: '9/h' }]],
+  ['--rule quota --key a --limits 9/week', [{ rate: '9/week' }]],
+  ['--rule quota --key a --limits 9/m', [{ rate: '500/month' }, { rate: '9/m' }]],
+  ['--rule closed --key a --limits 9/month', [{ rate: '9/month' }]],
+  ['--tier prepaid --limits 20/m', [{ rate: '20/m' }, { rate: '0/month' }]],
   ['--rule api --key a --limits [{"rate":"60/h"}]', [{ rate: '60/h' }]],
   ['--rule api --key a --limits 0/s', [{ rate: '0/s' }]],
 ])('limits set %s', async (words, limits) => {
@@ -93,12 +100,40 @@ test('a grant does not become a part of the new limits', async () => {
   expect(await stored('--rule api --key a --limits 60/h')).toEqual([{ rate: '60/h' }, QUOTA])
 })
 
-test('a change during a block keeps the other limits that the block covers', async () => {
-  await weir('limits set --rule api --key a --limits 900/month')
-  await weir('limits block --rule api --key a --until 1h')
-  await weir('limits set --rule api --key a --limits 60/h')
-  const { printed } = await weir('limits rm --rule api --key a')
-  expect(printed).toContain('-> 60/h burst 60 and 900/month Europe/Berlin')
+test.each(['a', 'b-*'])(
+  'a change of %s during a block keeps the limits that it covers',
+  async (key) => {
+    await weir(`limits set --rule api --key ${key} --limits 900/month`)
+    await weir(`limits block --rule api --key ${key} --until 1h`)
+    await weir(`limits set --rule api --key ${key} --limits 60/h`)
+    const { printed } = await weir(`limits rm --rule api --key ${key}`)
+    expect(printed).toContain('-> 60/h burst 60 and 900/month Europe/Berlin')
+  },
+)
+
+test('a change of the rate does not prolong a raise of the quota', async () => {
+  const raised = { ...QUOTA, rate: '900/month' }
+  await stored('--rule api --key a --limits 900/month --until 2h')
+  for (const end of ['', ' --until 3h'])
+    expect(await stored(`--rule api --key a --limits 60/h${end}`)).toContain('900/month')
+  const { errors } = await weir('limits set --rule api --key a --limits 60/h')
+  const [, until] = /--until (\S+),/.exec(errors) ?? []
+  const words = `--rule api --key a --limits 60/h --until ${until}`
+  expect(await stored(words)).toEqual([{ rate: '60/h' }, raised])
+})
+
+test.each([
+  ['api', '60/h', '90/h', QUOTA],
+  ['plans --tier pro', '200/m', '300/m', { rate: '50000/month' }],
+])('a raise under %s is raised again for a longer time', async (rule, first, second, quota) => {
+  await stored(`--rule ${rule} --key a --limits ${first} --until 1h`)
+  const limits = await stored(`--rule ${rule} --key a --limits ${second} --until 2h`)
+  expect(limits).toEqual([{ rate: second }, quota])
+})
+
+test('a higher rate does not block a key whose plan has a quota of 0', async () => {
+  const answer = await stored('--rule plans --key a --tier prepaid --limits 100/m')
+  expect(answer).toContain('0/month would block this key')
 })
 
 test('a raise for some time is back after a block', async () => {

@@ -27,7 +27,7 @@ const TargetQuery = strictObject({
 /** What a node knows about a key, its cluster and itself. */
 export function addInspectionRoutes(
   app: FastifyInstance,
-  { checks, status, overview, keyInsight, keyAllotments }: AdminServerDependencies,
+  { checks, status, limits: managed, overview, keyInsight, keyAllotments }: AdminServerDependencies,
 ): void {
   const inspect = async (
     reply: FastifyReply,
@@ -98,7 +98,7 @@ export function addInspectionRoutes(
       if (!key) return reply.send(presentLimitsOfRule(book, rule))
       assertKnownTier(book, rule, tier)
       const target = { rule, key, ...(tier !== undefined && { tier }) }
-      return reply.send(await presentLimitsOfKey({ checks, status }, target))
+      return reply.send(await presentLimitsOfKey({ checks, status, limits: managed }, target))
     },
   })
 
