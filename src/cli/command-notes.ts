@@ -210,8 +210,8 @@ advice as mend. A check does not pass when:
   regions     two regions differ only in case, or a rule with "regions: lease"
               keeps one owner because a member has no region
   capacity    never; it names the members that own more keys than others
-  nodes       reload, seeds, keys, event-loop, overload or proxies does not pass
-              on another node`,
+  nodes       reload, seeds, keys, event-loop or overload does not pass on
+              another node`,
   'rules check': `
 To check Helm values, pass what Helm renders from them:
   helm template weir deploy/chart --values weir.yaml | weir rules check -

@@ -9,7 +9,7 @@ const UPGRADES = 'docs/operation/upgrade.md'
 const INTERNALS = 'docs/internals'
 const README_WORDS_MAX = 950
 /** It includes the README and the reference. */
-const MANUAL_WORDS_MAX = 50_000
+const MANUAL_WORDS_MAX = 40_000
 
 interface Link {
   readonly line: number

@@ -128,10 +128,10 @@ describe('a planted violation is seen', () => {
       page('docs/internals/a.md', 'word'),
       page('CHANGELOG.md', 'word'),
     ]
-    expect(exceededBudgets(tree(950, 49_049))).toEqual([])
+    expect(exceededBudgets(tree(950, 39_049))).toEqual([])
     expect(exceededBudgets(tree(951, 0))).toEqual([expect.stringContaining('README.md: 951 words')])
-    expect(exceededBudgets(tree(950, 49_050))).toEqual([
-      expect.stringContaining('the manual: 50001 words'),
+    expect(exceededBudgets(tree(950, 39_050))).toEqual([
+      expect.stringContaining('the manual: 40001 words'),
     ])
   })
 })
