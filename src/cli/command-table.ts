@@ -145,7 +145,7 @@ export const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
     load: async () => (await import('./commands/explain.ts')).explain,
   },
   reset: {
-    description: 'reset a key: give back all its tokens and end its block',
+    description: 'reset a key: give back all its tokens and end a block by its rule',
     options: [...CHECKED_KEY, ...ADMIN, DESCRIPTOR],
     load: async () => (await import('./commands/reset.ts')).reset,
   },

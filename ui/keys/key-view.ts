@@ -151,7 +151,7 @@ export class KeyView {
     this.#showRefusals(inspection)
     this.#showTiers(possibleTiers)
     setText(byId('key-decider'), deciderText(inspection))
-    setText(byId('key-source'), ...sourceParts(inspection))
+    setText(byId('key-source'), ...sourceParts(inspection, this.#tier.value !== ''))
     const uses = noVerdict
       ? noVerdict.use.map((line) => element('li', {}, line))
       : allLimits(inspection).map(limitItem)
@@ -269,14 +269,15 @@ function deciderText({ owners, perRegion, inRegion, parts }: InspectedKey): stri
   return `${owner} decides${where}.${successors}${printable(holders)}${besides}`
 }
 
-function sourceParts(inspection: InspectedKey): Child[] {
+function sourceParts(inspection: InspectedKey, isTierNamed: boolean): Child[] {
   const { tier, tiers = [], override, change, rollout, usage = [] } = inspection
   if (inspection.noVerdict) return []
   if (inspection.lastLimits) return ['Limits from its last check.']
+  const doubt = tiers.length > 0 || isTierNamed ? '' : ', unless its checks name another'
   const what = [
     ...(tier === undefined
       ? []
-      : [`tier ${tier}${tiers[0]?.assumed ? ', as in its last check' : ''}`]),
+      : [`tier ${tier}${tiers[0]?.assumed ? ', as in its last check' : doubt}`]),
     ...tiers.slice(1).map((other) => `also counted in tier ${other.tier}`),
     ...(override === undefined ? [] : [`override for ${override}`]),
     ...(rollout?.canary ? ['limits that are tried first'] : []),

@@ -2,6 +2,7 @@ import type { PresentLimits } from '../../src/insight/keys/present-limits.ts'
 import type { LimitsInput } from '../../src/rules/limits-input.ts'
 import { type ApiClient, errorText } from '../api/api-client.ts'
 import { byId, element } from '../dom/element.ts'
+import { dateAndTime } from '../dom/numbers.ts'
 import { KeyInput } from '../keys/key-input.ts'
 import type { SelectedKey } from '../keys/key-view.ts'
 import { type LimitChanges, showResult } from './limit-changes.ts'
@@ -47,7 +48,10 @@ export class LimitForm {
     })
     this.#rule.addEventListener('change', () => this.#onTarget(0))
     byId('limit-key').addEventListener('input', () => this.#onTarget(TYPING_MS))
-    this.#tier.addEventListener('change', () => void this.showPresent())
+    this.#tier.addEventListener('change', () => {
+      showResult('note')
+      void this.showPresent()
+    })
     this.#showActions()
   }
 
@@ -118,7 +122,7 @@ export class LimitForm {
     const wasChosen = option.selected
     option.hidden = expires === undefined
     option.disabled = expires === undefined
-    option.text = expires ? `as now, until ${new Date(expires).toLocaleString()}` : ''
+    option.text = expires ? `until ${dateAndTime(expires)}` : ''
     if (expires !== undefined) option.selected = true
     else if (wasChosen) this.#hours.value = SUGGESTED_HOURS
   }
@@ -126,6 +130,8 @@ export class LimitForm {
   async #submit(action: string): Promise<void> {
     const values = new FormData(this.#form)
     const [rule, key] = [this.#rule.value, this.#key.value]
+    if (action === 'block' && this.#hours.value === 'present')
+      return showResult('bad', 'For: choose how long the block lasts, such as 1 day.')
     const settings = action === 'block' ? { limits: BLOCKED } : await this.#editedLimits()
     if (settings === undefined) return
     const expires = this.#chosenEnd
@@ -166,8 +172,8 @@ export class LimitForm {
     if (present === undefined) return undefined
     const refuse = (text: string) => void showResult('bad', text)
     if (present.tiers !== undefined && present.limits === undefined) {
-      const example = present.tiers[0]?.tier
-      return refuse(`Tier: choose that of this key, such as ${example}, so that its limits stay.`)
+      const names = present.tiers.map(({ tier }) => tier).join(', ')
+      return refuse(`Tier: choose that of this key (${names}), and then edit its limits.`)
     }
     if (shown !== this.#shown)
       return refuse('Nothing has changed: the form now shows the present limits. Edit them.')

@@ -127,11 +127,18 @@ test('a higher rate does not block a key whose plan has a quota of 0', async ({ 
   expect(await storedLimits('plans', 'granted')).toBeUndefined()
 })
 
+test('the default plan is not shown as that of a key without checks', async ({ skip }) => {
+  const page = await open(skip)
+  await explain(page, 'plans', 'unseen')
+  const source = () => page.locator('#key-source').textContent()
+  await expect.poll(source).toContain('tier free, unless its checks name another')
+})
+
 test('a key without checks gets no limits of a guessed plan', async ({ skip }) => {
   const page = await open(skip)
   await (await edit(page, 'plans', 'quiet', [''])).fill('300/m')
   await button(page, 'Set limit').click()
-  await page.getByText('Tier: choose that of this key, such as free').waitFor()
+  await page.getByText('Tier: choose that of this key (free, ').waitFor()
   await page.locator('#limit-tier').selectOption('pro')
   await expectRates(page, ['100/m', '50000/month'])
   await page.getByLabel('Rate').first().fill('300/m')
@@ -145,6 +152,8 @@ test('a raise for some time is back after a block', async ({ skip }) => {
   await button(page, 'Set limit').click()
   await page.locator('#limits li', { hasText: '60/h' }).waitFor()
   await edit(page, 'api', 'raised', ['60/h', '500/month'])
+  await button(page, 'Block key').click()
+  await page.getByText('For: choose how long the block lasts').waitFor()
   await page.locator('#limit-hours').selectOption('always')
   await button(page, 'Block key').click()
   await expect.poll(() => storedLimits('api', 'raised')).toBe('blocked')

@@ -34,7 +34,7 @@ export async function newLimits(
     return list.length > 1 || list.some((limit) => kindOf(limit) !== kindOf(edited))
   }
   if (present.limits === undefined && tiers.some((one) => keepsSome(one.limits))) {
-    const message = `the tier of this key is not known, so neither are its other limits: name it, such as --tier ${shellWord(tiers[0]?.tier ?? '')}`
+    const message = `the tier of this key is not known, so neither are its other limits: name it with --tier, as one of ${tiers.map((one) => shellWord(one.tier)).join(', ')}`
     throw new CommandError(message, { exit: 'usage' })
   }
   const before = countedLimits(present.limits)
@@ -58,7 +58,7 @@ function assertCanKeep(
   }
   const prolonged = kept.filter((one) => temporary.some((other) => isDeepStrictEqual(one, other)))
   if (prolonged.length === 0 || endMsOf(expires) <= endMsOf(presentEnd)) return
-  const message = `this key has ${limitsText(prolonged)} only for a time, and the change would prolong that: add --until ${presentEnd}, or list all limits that shall apply, such as --limits ${shellWord(JSON.stringify(all))}`
+  const message = `this key has ${limitsText(prolonged)} only for a time, and the change would prolong that: add --until ${presentEnd}, or end the present limits with "weir limits rm", and set the lasting ones first`
   throw new CommandError(message, { exit: 'usage' })
 }
 
