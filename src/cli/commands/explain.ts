@@ -152,7 +152,7 @@ function causeLines(rule: RuleExplanation): string[] {
     ...(inDebtForMs && !noVerdict
       ? [`  in debt: the key owes tokens for another ${waitText(inDebtForMs)}`]
       : []),
-    ...(refusing && !noVerdict
+    ...(refusing && !noVerdict && rule.mode !== 'shadow'
       ? [`  ${refusing.rate} is used up: the next check fits in ${waitText(refusing.waitMs)}`]
       : []),
   ]

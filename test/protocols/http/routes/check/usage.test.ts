@@ -204,7 +204,7 @@ describe('the usage for operators', () => {
         '--key',
         'acme',
         '--limits',
-        '1000/month',
+        '[{"rate":"1000/month"}]',
         '--billing-day',
         day,
         ...admin,
