@@ -64,7 +64,13 @@ export interface Loss {
 export async function loseAndRestore(cluster: RealCluster, loss: Loss): Promise<void> {
   const old = cluster.live
   const [first] = old as [RealNode]
-  const limits = ['--key', KEYS[0] as string, '--limits', `${OWN_QUOTA}/month`, '--wait-all']
+  const limits = [
+    '--key',
+    KEYS[0] as string,
+    '--limits',
+    `[{"rate":"${OWN_QUOTA}/month"}]`,
+    '--wait-all',
+  ]
   await weir('limits', 'set', '--rule', 'quota', ...limits, '--admin', first.admin)
   await fetchJson(`${first.url}/v1/check`, { rule: 'quota', keys: KEYS, cost: USED_BEFORE })
   await expect.poll(() => usedAt(first), { interval: 250 }).toEqual(KEYS.map(() => 0))

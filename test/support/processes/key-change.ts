@@ -56,7 +56,13 @@ export class Customers {
 
   static async start(nodes: readonly RealNode[], keys = CUSTOMERS): Promise<Customers> {
     const customers = new Customers(nodes, keys)
-    const limits = ['--key', keys[0] ?? '', '--limits', `${OWN_QUOTA}/month`, '--wait-all']
+    const limits = [
+      '--key',
+      keys[0] ?? '',
+      '--limits',
+      `[{"rate":"${OWN_QUOTA}/month"}]`,
+      '--wait-all',
+    ]
     await weir('limits', 'set', '--rule', 'quota', ...limits, '--admin', nodes[0]?.admin ?? '')
     for (const key of keys) await customers.#check(key, USED_BEFORE)
     await customers.reserve()
