@@ -290,7 +290,7 @@ test('an import that ends early says what is stored, and how to undo it', async 
 
 test('limits set says what it suspends, and what applies afterwards', async () => {
   const acme = ['--rule', 'api', '--key', 'acme']
-  expect(await weir('set', ...acme, '--limits', '50/month')).toContain(
+  expect(await weir('set', ...acme, '--limits', '[{"rate":"50/month"}]')).toContain(
     'the key keeps these limits in place of those of its tier, also after a change of tier (free: 5/m burst 5)',
   )
   expect(await weir('block', ...acme, '--until', '2099-12-31')).toMatch(/\nafterwards: 50\/month$/)
@@ -300,7 +300,7 @@ test('limits set says what it suspends, and what applies afterwards', async () =
 })
 
 test('limits grant adds to a quota once, until limits revoke', async () => {
-  await weir('set', ...ACME, '--limits', '50/year')
+  await weir('set', ...ACME, '--limits', '[{"rate":"50/year"}]')
   const grant = [...ACME, '--id', 'ticket-1']
   expect(await weir('grant', ...grant, '--amount', '7')).toContain('is added: 7 more in the year')
   expect(await weir('grant', ...grant, '--amount', '7')).toBe(
