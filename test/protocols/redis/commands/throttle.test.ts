@@ -94,7 +94,10 @@ describe('CL.THROTTLE', () => {
     ['a 1 1 0', `${notAnInteger} period is a whole number from 1 on`],
     ['a 1 1 1 -1', `${notAnInteger} quantity is a whole number from 0 on`],
     ['a 1 1 1 x', `${notAnInteger} quantity`],
-    ['a 4294967295 1 1', 'ERR burst must be a whole number from 0 to 4294967295, such as 20, not 4294967296'],
+    [
+      'a 4294967295 1 1',
+      'ERR burst must be a whole number from 0 to 4294967295, such as 20, not 4294967296',
+    ],
     ['a 99999 1 999999999', 'ERR burst 100000 times the period of 999999999000 ms is above'],
     [' 1 1 1', 'ERR the key is empty'],
     [`${'k'.repeat(257)} 1 1 1`, 'ERR the key must be 1 to 256 bytes of UTF-8, this one has 257'],
