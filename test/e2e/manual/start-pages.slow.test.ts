@@ -10,6 +10,7 @@ import {
   examplesOf,
   followReadme,
   killOwner,
+  patternOf,
   startApplication,
   withPortsOf,
 } from '../../support/manual/page-examples.ts'
@@ -121,9 +122,3 @@ test('the API on Kubernetes limits users, anonymous callers and logins', async (
   expect(await statuses(1, '/login', '192.0.2.4', { user: 'ada' })).toEqual({ 503: 1 })
   expect(await endNode(application, 'SIGTERM')).toBe(0)
 })
-
-/** In an output of the page, ` ...` is any text within a line. */
-function patternOf(output: string): RegExp {
-  const parts = output.split(/ \.\.\. ?/).map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
-  return new RegExp(`^${parts.join('.*')}`)
-}

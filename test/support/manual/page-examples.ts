@@ -113,3 +113,9 @@ function isListening(port: number): Promise<boolean> {
     socket.once('error', () => resolve(false))
   })
 }
+
+/** In an output of a page, ` ...` is any text within a line. */
+export function patternOf(output: string): RegExp {
+  const parts = output.split(/ \.\.\. ?/).map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
+  return new RegExp(`^${parts.join('.*')}`)
+}

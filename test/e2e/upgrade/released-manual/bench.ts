@@ -13,6 +13,7 @@ rules:
   - { name: per-user, limits: [{ rate: 3/d }], limits_from_request: true }
   - { name: login, match: { path: /login }, key: '{ip}', limits: [{ rate: 5/10s }] }
   - { name: api, limits: [{ rate: 5/s }, { rate: 1000/month }] }
+  - { name: exports, limits: [{ rate: 3/h }] }
   - { name: requests, limits: [{ rate: 10/d }] }
   - { name: tokens, limits: [{ rate: 10000/d }] }
 `

@@ -6,7 +6,7 @@ import { createNode } from '../../../../src/index.ts'
 import * as clientModule from '../../../../src/sdk/client/index.ts'
 import { freePorts } from '../../../chaos/free-ports.ts'
 import { openClient } from '../../../support/http/test-servers.ts'
-import { example, lineOf } from '../../../support/manual/page-examples.ts'
+import { example, lineOf, patternOf } from '../../../support/manual/page-examples.ts'
 import { startNode, stopProcess } from '../../../support/processes/real-node.ts'
 import { type Bench, RULES } from './bench.ts'
 import type { Listed } from './coverage.ts'
@@ -68,6 +68,21 @@ const CHANGED: readonly Listed<Bench>[] = [
       expect(await bench.shell('weir rules check fair.yaml')).toMatch(/enforce +fair/)
     },
   })),
+  {
+    page: 'docs/start/first-limit.md',
+    language: 'text',
+    text: '=> DENY',
+    // The output has further lines, and still these.
+    async run(code, bench) {
+      const client = openClient([bench.node.url])
+      for (const cost of [3, 1]) await client.check({ rule: 'exports', key: 'alice', cost })
+      const explain = 'weir explain --rule exports --key alice'
+      const printed = await bench.shell(explain, `--url ${bench.node.url}`)
+      const lines = printed.split(/(?<=\n)/)
+      for (const line of code.split(/(?<=\n)/))
+        expect(lines).toContainEqual(expect.stringMatching(patternOf(line)))
+    },
+  },
   {
     page: 'docs/tasks/recipes.md',
     language: 'ts',
