@@ -39,8 +39,8 @@ function printUsage(report: KeyReport, terminal: Terminal): void {
   const { rows, used, refused, usedMore, refusedMore, storedSince, missing, present } = report
   const texts = rows.map((row) => [row.time, `${row.used}`, `${row.refused}`])
   const heading = ['TIME', 'USED', 'REFUSED']
-  const sum = report.isUnrecorded ? 'not recorded' : `${used}`
-  printTable(heading, [...texts, ['all', sum, `${refused}`]], terminal)
+  const sumText = (sum: number) => (report.isUnrecorded && sum === 0 ? 'not recorded' : `${sum}`)
+  printTable(heading, [...texts, ['all', sumText(used), sumText(refused)]], terminal)
   if (storedSince !== undefined) terminal.print(`stored since ${storedSince}`)
   if (usedMore + refusedMore > 0) {
     const more = `up to ${usedMore} tokens and ${refusedMore} refusals may be missing`

@@ -186,7 +186,7 @@ describe('the usage for operators', () => {
     ).toContain(quota)
     const admin = ['--admin', await node.listenAdmin('127.0.0.1:0')]
     const lines = await outputOf('usage', ...key, ...admin)
-    expect(lines).toContainEqual(expect.stringMatching(/^all +not recorded/))
+    expect(lines).toContainEqual(expect.stringMatching(/^all +not recorded +not recorded$/))
     expect(lines).toContain(`now, in the assumed tier pro: ${quota}`)
     const [, json = ''] = await outputOf('usage', ...key, ...admin, '--output', 'json')
     expect(JSON.parse(json)).toMatchObject({ used: 0, isUnrecorded: true })
