@@ -14,6 +14,8 @@ const BLOCKED = [{ rate: '0/s' }]
 const SUGGESTED_HOURS = '24'
 /** The present limits are read when the user has not typed for this time. */
 const TYPING_MS = 200
+const UNKNOWN_LIMITS =
+  'The checks of this key bring its limits, which are not known now. Write all that shall apply.'
 
 /** The form that sets limits. It begins with all present ones, so only what the user edits changes. */
 export class LimitForm {
@@ -90,6 +92,7 @@ export class LimitForm {
     const present = await this.#api.request<PresentLimits>(`present-limits?${query}`)
     if (query !== this.#query) return undefined
     this.#showTiers(present)
+    if (present.isUnknown) showResult('note', UNKNOWN_LIMITS)
     const text = JSON.stringify(present.limits ?? null)
     if (text !== this.#shown) this.#rows.show(present.limits)
     this.#showEnd(present)
@@ -103,7 +106,8 @@ export class LimitForm {
     return `${new URLSearchParams({ rule, ...(key && { key }), ...(key && tier && { tier }) })}`
   }
 
-  #showTiers({ tiers = [], tier }: PresentLimits): void {
+  #showTiers({ tiers: all = [], tier }: PresentLimits): void {
+    const tiers = this.#key.value === '' ? [] : all
     const chosen = this.#tier.value
     byId('limit-tiers').hidden = tiers.length === 0
     const unchosen = tier && !chosen ? `${tier}, as in its checks` : 'choose'
@@ -173,7 +177,11 @@ export class LimitForm {
     const refuse = (text: string) => void showResult('bad', text)
     if (present.tiers !== undefined && present.limits === undefined) {
       const names = present.tiers.map(({ tier }) => tier).join(', ')
-      return refuse(`Tier: choose that of this key (${names}), and then edit its limits.`)
+      return refuse(
+        this.#key.value === ''
+          ? `Key: name a customer. This rule has the limits of its tiers (${names}), which a command changes: weir limits set --tier ${present.tiers[0]?.tier} --limits 100/m`
+          : `Tier: choose that of this key (${names}), and then edit its limits.`,
+      )
     }
     if (shown !== this.#shown)
       return refuse('Nothing has changed: the form now shows the present limits. Edit them.')
@@ -183,8 +191,8 @@ export class LimitForm {
     const zero = this.#key.value === '' ? undefined : keptZero(present.limits, limits)
     if (zero !== undefined)
       return refuse(`Rate: ${zero} would block this key, also with grants. Raise or remove it.`)
-    // The same limits may get another end.
-    if (!this.#rows.isEdited && !present.isOwn)
+    // Limits for some time may get another end.
+    if (!this.#rows.isEdited && present.expires === undefined)
       return refuse('These are the present limits: write others.')
     return { limits, billing_day: present.billing_day }
   }

@@ -18,7 +18,7 @@ type OfOneKey = KeyEntry | HashedKeyEntry
 
 export const LATER_LIMITS_MAX = 8
 
-export function expiryMsOf({ expires }: Pick<LaterLimits, 'expires'>): number {
+export function expiryMsOf({ expires }: { readonly expires?: string | undefined }): number {
   return (expires === undefined ? undefined : parseExpiry(expires)) ?? Number.POSITIVE_INFINITY
 }
 

@@ -146,11 +146,32 @@ test('a key without checks gets no limits of a guessed plan', async ({ skip }) =
   await expect.poll(() => storedLimits('plans', 'quiet')).toBe('300/m and 50000/month')
 })
 
+test('a rate without a key does not end the plans of a rule', async ({ skip }) => {
+  const page = await open(skip)
+  const rate = await edit(page, 'plans', 'forgotten', [''])
+  await page.locator('#limit-key').fill('')
+  await page.locator('#limit-tiers').waitFor({ state: 'hidden' })
+  await rate.fill('300/m')
+  await button(page, 'Set limit').click()
+  await page.getByText('Key: name a customer. This rule has the limits of its tiers').waitFor()
+})
+
+test('a form without an edit gives lasting limits no end', async ({ skip }) => {
+  const page = await open(skip)
+  await (await edit(page, 'api', 'lasting', ['6/h', '500/month'])).first().fill('60/h')
+  await page.locator('#limit-hours').selectOption({ label: 'always' })
+  await button(page, 'Set limit').click()
+  await page.locator('#limits li', { hasText: 'lasting' }).waitFor()
+  await edit(page, 'api', 'lasting', ['60/h', '500/month'])
+  await button(page, 'Set limit').click()
+  await page.getByText('These are the present limits: write others.').waitFor()
+})
+
 test('a raise for some time is back after a block', async ({ skip }) => {
   const page = await open(skip)
   await (await edit(page, 'api', 'raised', ['6/h', '500/month'])).first().fill('60/h')
   await button(page, 'Set limit').click()
-  await page.locator('#limits li', { hasText: '60/h' }).waitFor()
+  await page.locator('#limits li', { hasText: /raised.*60\/h/ }).waitFor()
   await edit(page, 'api', 'raised', ['60/h', '500/month'])
   await button(page, 'Block key').click()
   await page.getByText('For: choose how long the block lasts').waitFor()

@@ -179,10 +179,10 @@ const WrittenLimits = Type.Unknown({ description: 'as `limits` in a rules file' 
 
 export const PresentLimitsBody = Type.Object({
   limits: Type.Optional(WrittenLimits),
-  isOwn: optionalFlag,
+  isUnknown: optionalFlag,
   billing_day: optionalText,
   expires: optionalText,
-  temporary: Type.Optional(WrittenLimits),
+  lasting: Type.Optional(Type.Array(WrittenLimits)),
   tiers: Type.Optional(Type.Array(Type.Object({ tier: Type.String(), limits: WrittenLimits }))),
   tier: optionalText,
 })

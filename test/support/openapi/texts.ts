@@ -92,7 +92,8 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   'get /api/v1/top': ['Without `rule`, it lists up to 20 rules. Nodes have one second to answer.'],
   'get /api/v1/present-limits': [
     'They lack grants and blocks. `limits` is absent if it depends on a tier that is not known: name one of `tiers` in the parameter `tier`.',
-    '`isOwn` means that an override or a change at run time gives them to the key. If they end at `expires`, `temporary` has those that do not apply afterwards.',
+    'If the limits of a key end at `expires`, `lasting` has those that follow without an end: one item, or one for each possible tier.',
+    '`isUnknown` means that the checks of the key bring limits, and its owner cannot name them.',
   ],
   'get /api/v1/usage': [
     '`isTierAssumed` means that the key may have another tier: name it in the parameter `tier`.',

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { CommandError } from '../../../base/terminal/exit-code.ts'
 import { shellWord } from '../../../base/terminal/shell-word.ts'
+import { isBlock } from '../../../control/managed/blocks.ts'
+import { expiryMsOf } from '../../../control/managed/later-limits.ts'
 import { limitsText } from '../../../control/managed/views/limits-text.ts'
 import type { PresentLimits } from '../../../insight/keys/present-limits.ts'
 import type { LimitInput, LimitsInput } from '../../../rules/limits-input.ts'
 import { parseRate } from '../../../rules/values/rate.ts'
-import { parseExpiry } from '../../../rules/values/timestamp.ts'
 import { requestOrFail } from '../../node-client.ts'
 import { queryText } from '../../node-requests.ts'
 import type { SelectionOptions } from './selection.ts'
@@ -25,45 +26,60 @@ export async function newLimits(
   if (typeof limits === 'string' || !('rate' in limits)) return { limits: withBurst(limits, burst) }
   const edited = { ...limits, ...(burst !== undefined && { burst }) }
   // The node explains a wrong rate. After a block, no other limit applies.
-  if (rateOf(edited) === undefined || isBlocking(edited)) return { limits: [edited] }
+  if (rateOf(edited) === undefined || isBlock([edited])) return { limits: [edited] }
   const path = `/api/v1/present-limits${queryText({ rule, key, tier })}`
   const present = (await requestOrFail(admin, { method: 'GET', path }, options)) as PresentLimits
   const { tiers = [], billing_day } = present
+  if (present.isUnknown) {
+    const message = `the checks of this key bring its limits, which are not known now: list all that shall apply, such as ${limitsFlag([edited])}`
+    throw new CommandError(message, { exit: 'usage' })
+  }
   const keepsSome = (one: LimitsInput) => {
     const list = countedLimits(one)
     return list.length > 1 || list.some((limit) => kindOf(limit) !== kindOf(edited))
   }
   if (present.limits === undefined && tiers.some((one) => keepsSome(one.limits))) {
-    const message = `the tier of this key is not known, so neither are its other limits: name it with --tier, as one of ${tiers.map((one) => shellWord(one.tier)).join(', ')}`
+    const names = tiers.map((one) => shellWord(one.tier)).join(', ')
+    const message =
+      key === undefined
+        ? `this rule has the limits of its tiers: use --tier in place of --rule, with one of ${names}. To end all tiers and their other limits, give a list, such as ${limitsFlag([edited])}`
+        : `the tier of this key is not known, so neither are its other limits: name it with --tier, as one of ${names}`
     throw new CommandError(message, { exit: 'usage' })
   }
   const before = countedLimits(present.limits)
   const after = withEdited(before, edited)
-  const kept = after.filter((one) => before.includes(one))
-  if (key !== undefined) assertCanKeep(kept, after, present, expires)
+  if (key !== undefined) {
+    assertNoCopiedZero(before, after)
+    assertNothingProlonged(present, edited, expires)
+  }
   return { limits: after, billing_day }
 }
 
-/** A copy of a limit must mean the same among the limits of a key, which all end together. */
-function assertCanKeep(
-  kept: readonly LimitInput[],
-  all: readonly LimitInput[],
-  { temporary = [], expires: presentEnd }: PresentLimits,
-  expires: string | undefined,
-): void {
-  const zero = kept.find((one) => rateOf(one)?.count === 0)
-  if (zero !== undefined) {
-    const message = `a copy of ${zero.rate} would block this key, also with grants: give the key another tier, or list all limits that shall apply, such as --limits ${shellWord(JSON.stringify(all.filter((one) => one !== zero)))}`
-    throw new CommandError(message, { exit: 'usage' })
-  }
-  const prolonged = kept.filter((one) => temporary.some((other) => isDeepStrictEqual(one, other)))
-  if (prolonged.length === 0 || endMsOf(expires) <= endMsOf(presentEnd)) return
-  const message = `this key has ${limitsText(prolonged)} only for a time, and the change would prolong that: add --until ${presentEnd}, or end the present limits with "weir limits rm", and set the lasting ones first`
+/** In a plan, a quota of 0 admits granted tokens. In the limits of a key, it is a block. */
+function assertNoCopiedZero(before: readonly LimitInput[], after: readonly LimitInput[]): void {
+  const zero = after.find((one) => before.includes(one) && rateOf(one)?.count === 0)
+  if (zero === undefined) return
+  const message = `a copy of ${zero.rate} would block this key, also with grants: give the key another tier, or list all limits that shall apply, such as ${limitsFlag(after.filter((one) => one !== zero))}`
   throw new CommandError(message, { exit: 'usage' })
 }
 
-function endMsOf(expires = ''): number {
-  return parseExpiry(expires) ?? Number.POSITIVE_INFINITY
+/** All limits of a key end together. So an edit may outlast them only if it gives the same with the lasting ones. */
+function assertNothingProlonged(
+  { limits = [], lasting = [], expires: presentEnd }: PresentLimits,
+  edited: LimitInput,
+  expires: string | undefined,
+): void {
+  if (expiryMsOf({ expires }) <= expiryMsOf({ expires: presentEnd })) return
+  const results = [limits, ...lasting].map((one) => withEdited(countedLimits(one), edited))
+  const other = results.find((one) => !isDeepStrictEqual(one, results[0]))
+  if (other === undefined) return
+  const ofTier = lasting.length > 1 ? ', name its tier with --tier' : ''
+  const message = `this key has ${limitsText(limits)} only for a time, and the change would prolong that: add --until ${presentEnd}${ofTier}, or list all limits that shall apply, such as ${limitsFlag(other)}`
+  throw new CommandError(message, { exit: 'usage' })
+}
+
+function limitsFlag(limits: readonly LimitInput[]): string {
+  return `--limits ${shellWord(JSON.stringify(limits))}`
 }
 
 /**
@@ -78,19 +94,14 @@ function withEdited(present: readonly LimitInput[], edited: LimitInput): LimitIn
   }
   if (present.every((one) => kindOf(one) !== kindOf(edited))) return [...present, edited]
   if (present.length === 1) return [edited]
-  const example = shellWord(JSON.stringify([...present.slice(0, -1), edited, ...present.slice(-1)]))
-  const message = `--limits ${edited.rate} does not say which of these limits it replaces: ${limitsText(present)}. Use the period of one of them, or list all that shall apply, such as --limits ${example}`
+  const example = limitsFlag([...present.slice(0, -1), edited, ...present.slice(-1)])
+  const message = `--limits ${edited.rate} does not say which of these limits it replaces: ${limitsText(present)}. Use the period of one of them, or list all that shall apply, such as ${example}`
   throw new CommandError(message, { exit: 'usage' })
 }
 
 /** New limits take the place of a block in the rules. */
 function countedLimits(limits: LimitsInput | undefined): readonly LimitInput[] {
-  return typeof limits === 'object' && !limits.some(isBlocking) ? limits : []
-}
-
-/** `0/month` is a quota that grants can raise. */
-function isBlocking(limit: LimitInput): boolean {
-  return kindOf(limit) === 'rate' && rateOf(limit)?.count === 0
+  return typeof limits === 'object' && !isBlock(limits) ? limits : []
 }
 
 function kindOf(limit: LimitInput): 'rate' | 'quota' | 'permits' {

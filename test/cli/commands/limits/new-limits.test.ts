@@ -21,6 +21,8 @@ const RULES = {
       ],
     },
     { name: 'plans', tier: '{descriptor.plan}', tier_default: 'free' },
+    { name: 'fixed', tier: 'pro', tier_default: 'free' },
+    { name: 'brought', limits: [{ rate: '10/month' }], limits_from_request: true },
     { name: 'one', limits: [{ rate: '5/m', algorithm: 'sliding-window' }] },
     { name: 'quota', limits: [{ rate: '500/month' }] },
     { name: 'closed', limits: [{ rate: '0/s' }] },
@@ -65,6 +67,8 @@ test.each([
   ['--rule api --limits 60/h', [{ rate: '60/h' }, QUOTA]],
   ['--tier Pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
   ['--rule plans --key a --tier pro --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
+  ['--rule fixed --key a --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
+  ['--rule fixed --limits 200/m', [{ rate: '200/m' }, { rate: '50000/month' }]],
   ['--rule one --key a --limits 9/m', [{ rate: '9/m', algorithm: 'sliding-window' }]],
   ['--rule one --key a --limits 9/h', [{ rate: '9/h' }]],
   ['--rule quota --key a --limits 9/week', [{ rate: '9/week' }]],
@@ -95,6 +99,16 @@ test('a key keeps the quota of the tier of its checks, and no tier is guessed', 
   expect(await stored(raise)).toEqual([{ rate: '300/m' }, { rate: '50000/month' }])
 })
 
+test.each(['limits set', 'rollout start'])(
+  'a rate in %s for a whole rule does not end the quotas of its tiers',
+  async (command) => {
+    const { exit, errors } = await weir(`${command} --rule plans --limits 300/m`)
+    expect(exit).toBe('usage')
+    expect(errors).toContain('use --tier in place of --rule, with one of free, pro, prepaid')
+    expect(await stored('--rule plans --limits [{"rate":"300/m"}]')).toEqual([{ rate: '300/m' }])
+  },
+)
+
 test('a grant does not become a part of the new limits', async () => {
   await weir('limits grant --rule api --key a --amount 7 --id ticket')
   expect(await stored('--rule api --key a --limits 60/h')).toEqual([{ rate: '60/h' }, QUOTA])
@@ -120,6 +134,27 @@ test('a change of the rate does not prolong a raise of the quota', async () => {
   const [, until] = /--until (\S+),/.exec(errors) ?? []
   const words = `--rule api --key a --limits 60/h --until ${until}`
   expect(await stored(words)).toEqual([{ rate: '60/h' }, raised])
+})
+
+test.each([
+  ['plans --tier free', '50000/month', '20/m'],
+  ['api', 'unlimited', '60/h'],
+  ['api', '[{"rate":"9/h"}]', '60/h'],
+])('a change under %s does not prolong %s', async (rule, temporary, rate) => {
+  await stored(`--rule ${rule} --key a --limits ${temporary} --until 2h`)
+  const answer = await stored(`--rule ${rule} --key a --limits ${rate}`)
+  expect(answer).toMatch(/would prolong that.*"(1000|500)\/month"/)
+})
+
+test('limits that the checks bring are kept, or asked for', async () => {
+  const limits = [{ rate: '100/m' }, { rate: '900/month' }]
+  for (const key of ['a', 'b']) await node.check({ rule: 'brought', key, limits })
+  expect(await stored('--rule brought --key a --limits 300/m')).toMatchObject([
+    { rate: '300/m' },
+    { rate: '900/month' },
+  ])
+  await weir('limits grant --rule brought --key b --amount 7 --id ticket')
+  expect(await stored('--rule brought --key b --limits 300/m')).toContain('not known now')
 })
 
 test.each([
