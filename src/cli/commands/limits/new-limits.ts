@@ -73,8 +73,11 @@ function assertNothingProlonged(
   const results = [limits, ...lasting].map((one) => withEdited(countedLimits(one), edited))
   const other = results.find((one) => !isDeepStrictEqual(one, results[0]))
   if (other === undefined) return
-  const ofTier = lasting.length > 1 ? ', name its tier with --tier' : ''
-  const message = `this key has ${limitsText(limits)} only for a time, and the change would prolong that: add --until ${presentEnd}${ofTier}, or list all limits that shall apply, such as ${limitsFlag(other)}`
+  const remedy =
+    lasting.length > 1
+      ? 'name its tier with --tier'
+      : `end it now with a list of all limits, such as ${limitsFlag(other)}`
+  const message = `this key has ${limitsText(limits)} only for a time, and the change would prolong that: add --until ${presentEnd}, so that both end together, or ${remedy}`
   throw new CommandError(message, { exit: 'usage' })
 }
 

@@ -34,6 +34,10 @@ export async function setLimits(options: SetOptions, terminal: Terminal): Promis
     const message = 'say whose limits to set: --rule with or without --key, or --tier'
     throw new CommandError(message, { exit: 'usage' })
   }
+  if (key === undefined && (until ?? billingDay) !== undefined) {
+    const message = `${until === undefined ? '--billing-day' : '--until'} is only for the limits of a key: add one, such as --key acme, or omit it`
+    throw new CommandError(message, { exit: 'usage' })
+  }
   const expires = until === undefined ? undefined : timeOf(until)
   const body = {
     ...(rule === undefined ? { tier } : { rule, key }),

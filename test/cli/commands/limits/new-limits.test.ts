@@ -146,6 +146,17 @@ test.each([
   expect(answer).toMatch(/would prolong that.*"(1000|500)\/month"/)
 })
 
+test('a refusal suggests no quota of a guessed tier', async () => {
+  await stored('--rule plans --key a --tier pro --limits 90000/month --until 2h')
+  const raise = '--rule plans --key a --limits 300/m'
+  expect(await stored(raise)).toMatch(/or name its tier with --tier$/)
+  expect(await stored(`${raise} --tier pro`)).toContain('{"rate":"50000/month"}')
+})
+
+test.each(['--until 2h', '--billing-day 2026-01-15'])('%s asks for a key', async (flag) => {
+  expect(await stored(`--rule api --limits 60/h ${flag}`)).toContain('such as --key acme')
+})
+
 test('limits that the checks bring are kept, or asked for', async () => {
   const limits = [{ rate: '100/m' }, { rate: '900/month' }]
   for (const key of ['a', 'b']) await node.check({ rule: 'brought', key, limits })
