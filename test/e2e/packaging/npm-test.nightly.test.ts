@@ -23,6 +23,7 @@ const CONFIGURATION = [
   'support/property-runs',
   'support/repository-copy',
   'support/run-folder',
+  'support/state-folder',
 ]
 /** The planted tests need none of the programs that these build. */
 const BUILDS = ['e2e/upgrade/build-releases', 'deploy/build-helm']
