@@ -74,7 +74,8 @@ async function measure() {
   const collect = runInNewContext('gc')
   // Finalisers run between collections, and another thread frees the buffers.
   for (let round = 0; round < 4; round++) {
-    collect()
+    // After an ordinary collection, V8 keeps the free pages for some seconds.
+    collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     await setImmediate()
   }
   const { heapUsed, external } = process.memoryUsage()
