@@ -18,7 +18,7 @@ export const SMALLEST_SOURCES: Sources = {
   'src/protocols/http/client-validators.ts': 'export const one = 1',
   'ui/main.ts': 'export const one = 1',
   ...copies('ui', PAGE_FILES),
-  'sim/command/workers/worker.ts': "export { one } from '../../../src/index.ts'",
+  'sim/command/workers/worker.ts': 'export const one = 1',
 }
 
 export function readSource(path: string): string {
