@@ -25,7 +25,7 @@ import { NODE, whyOutdated } from './release/node.mjs'
 import { pack, root, run } from './release/tools.mjs'
 import { buildWheel } from './release/wheel.mjs'
 
-const PACKAGER = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2'
+const PACKAGER = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0'
 const MACHINES = [
   { name: 'x64', arch: 'amd64', strip: 'x86_64-linux-gnu-strip' },
   { name: 'arm64', arch: 'arm64', strip: 'aarch64-linux-gnu-strip' },
