@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest'
+import { UPKEEP_MS } from '../../../cluster/scheduler/tick-schedule.ts'
 import { COMPACTION_AFTER_MS } from '../../../src/core/node/compactor.ts'
 import { Generations, PLAN_KEYS, PLAN_TOKENS } from '../../support/core/generations.ts'
+
+/** A calm node begins the pass in one upkeep, and makes its first step in the next. */
+const CALM_MS = COMPACTION_AFTER_MS + 2 * UPKEEP_MS + 4_000
 
 /** A new key has one row. */
 test.each([
@@ -11,7 +15,7 @@ test.each([
   ({ generations, lasting, rowsMax }) => {
     const fleet = new Generations()
     for (let generation = 1; generation <= generations; generation++)
-      fleet.next(generation % 10 === 0 ? COMPACTION_AFTER_MS + 4_000 : 100, lasting)
+      fleet.next(generation % 10 === 0 ? CALM_MS : 100, lasting)
     for (const answer of fleet.answers)
       expect(answer).toMatchObject({ remaining: PLAN_TOKENS - generations, consistency: 'exact' })
     for (const limiter of fleet.limiters) {
