@@ -34,28 +34,39 @@ beforeAll(async () => {
 describe.each(['--turbopack', '--webpack'])('with %s', { timeout: 3 * COMPILE_MS }, (bundler) => {
   test('next dev keeps one node and its counts across edits', async () => {
     const server = await start(freshProject(), [...NEXT, 'dev', bundler, '--hostname', '127.0.0.1'])
-    const edit = (from: string, to: string) =>
+    const replace = (from: string, to: string) =>
       write('weir.js', readFileSync(join(project, 'weir.js'), 'utf8').replace(from, to))
+    const compiled = () => server.log().split('Compiled').length
+    const edit = async (from: string, to: string) => {
+      const before = compiled()
+      replace(from, to)
+      // A request while Turbopack compiles leaves its route with former code, until the next edit.
+      if (bundler === '--turbopack') await expect.poll(compiled).toBeGreaterThan(before)
+    }
     const seen = () => server.seen().catch(() => undefined)
     await expectOneNode(server)
     const { id } = await server.seen()
     // Next.js evaluates a route with parameters in another process, too.
     expect((await fetch(`${server.url}/items/1`)).status).toBe(200)
 
-    edit('100/d', '50/d')
+    await edit('100/d', '50/d')
     await expect.poll(seen, AFTER_EDIT).toEqual({ id, limit: 50, remaining: 48 })
-    edit('50/d', '50/day and night')
-    await expect.poll(seen, AFTER_EDIT).toBeUndefined()
-    edit('50/day and night', '60/d')
-    edit('rules: [', "rules: [{ name: 'new', limits: [{ rate: '1/s' }] },")
+    const api = "'api', limits: [{ rate: "
+    await edit(`${api}'50/d'`, `'new', limits: [{ rate: '1/s' }] }, { name: ${api}'60/d'`)
     await expect.poll(seen, AFTER_EDIT).toEqual({ id, limit: 60, remaining: 58 })
     expect((await fetch(`${server.url}/proxied`)).headers.get('ratelimit')).toContain('r=57')
     expect(await server.allowedChecks()).toBeGreaterThanOrEqual(3)
     expect((await fetch(server.admin)).status).toBe(200)
 
-    edit('rules: [', "onFailure: 'open', rules: [")
+    await edit('rules: [', "onFailure: 'open', rules: [")
     await expect.poll(() => seen().then(server.log), AFTER_EDIT).toContain('restart "next dev"')
     expect(await seen()).toEqual({ id, limit: 60, remaining: 57 })
+
+    await edit('60/d', '60/day and night')
+    await expect.poll(seen, AFTER_EDIT).toBeUndefined()
+    // After an exception, Turbopack reports no further compilation.
+    replace('60/day and night', '70/d')
+    await expect.poll(seen, AFTER_EDIT).toEqual({ id, limit: 70, remaining: 67 })
     expect(await server.members()).toHaveLength(1)
     expect(server.log()).not.toMatch(/EADDRINUSE|in use|MaxListeners/)
   })
