@@ -39,7 +39,9 @@ function namesOf({ podSelector, namespaceSelector }: Peer): string[] {
 /** Each port beyond loopback, and each that the policy opens: what it serves, and to whom. */
 function openPorts({ manifests }: RenderedChart): Record<number, string> {
   const workloads = ['Deployment', 'StatefulSet', 'DaemonSet']
-  const pod = manifests.find(({ kind }) => workloads.includes(kind))?.spec.template.spec
+  const pod = manifests.find(
+    ({ kind, metadata }) => workloads.includes(kind) && metadata.name !== 'weir-restorer',
+  )?.spec.template.spec
   const [node] = pod.initContainers ?? pod.containers
   const { options } = loadConfiguration({ flags: {}, variables: podVariables(node.env, POD_IP) })
   const { listen, rlsMetrics, rls, rlsHttp, redis, admin, peerListen } = options
@@ -129,7 +131,7 @@ const SETTINGS: readonly (readonly [string, Ports, Ports])[] = [
 const WITHOUT_PORTS = `image replicas checkRules secretName envFrom volumes volumeMounts autoscaling
   persistence resources pod podSecurityContext securityContext startupProbe readinessProbe
   podDisruptionBudget commonLabels commonAnnotations podLabels podAnnotations fullnameOverride
-  openAccess`
+  openAccess acceptQuotaLoss`
 
 function sidecarWith(values: string): RenderedChart {
   return renderApplication(

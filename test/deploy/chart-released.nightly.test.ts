@@ -33,6 +33,13 @@ const SETTINGS: readonly object[] = [
   { networkPolicy: { enabled: false }, volumes: [{ name: 'a', secret: { secretName: 'a' } }] },
 ]
 
+/** `backups.enabled` now also restores. Its jobs run on the machine of the restorer, which has their volume. */
+function withoutRestorer({ manifests }: RenderedChart) {
+  for (const { kind, spec } of manifests)
+    if (kind === 'CronJob') spec.jobTemplate.spec.template.spec.affinity = undefined
+  return manifests.filter(({ metadata }) => !/^weir-(restorer|starting)$/.test(metadata.name))
+}
+
 test.for(SETTINGS)(
   'separate nodes with %j render as before, but for their access token',
   (values) => {
@@ -43,7 +50,7 @@ test.for(SETTINGS)(
       const { spec } = now.find('DaemonSet') ?? now.get('StatefulSet')
       const [node] = spec.template.spec.containers
       node.env = node.env.filter(({ name }: PodVariable) => name !== 'WEIR_DATA_TOKEN_FILE')
-      expect([now.manifests, now.hooks]).toEqual([before.manifests, before.hooks])
+      expect([withoutRestorer(now), now.hooks]).toEqual([before.manifests, before.hooks])
     }
   },
 )
@@ -51,5 +58,5 @@ test.for(SETTINGS)(
 test.for(SETTINGS)('a sidecar with %j renders as before', (values) => {
   const text = JSON.stringify({ ...values, sidecar: { applicationPorts: [3000] } }).slice(1, -1)
   const before = renderApplication(text, undefined, RELEASED)
-  expect(renderApplication(text).manifests).toEqual(before.manifests)
+  expect(withoutRestorer(renderApplication(text))).toEqual(before.manifests)
 })
