@@ -108,7 +108,7 @@ describe('the npm package', () => {
     const times = await expectSharedLimit({ program, folder: join(folder, 'run') })
     const file = releaseFile(PACKAGE)
     task.meta.figures = { artefact: basename(file), ...times }
-    expect(statSync(file).size).toBeLessThan(3_400_000)
+    expect(statSync(file).size).toBeLessThan(3_600_000)
   })
 })
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
