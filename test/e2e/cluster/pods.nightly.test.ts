@@ -16,7 +16,9 @@ const PODS = ['weir-0', 'weir-1', 'weir-2']
 const CLIENT = 'client'
 /** `ip netns exec` gives each process its own mounts, so this machine's file stays as it is. */
 const WITH_HOSTS = 'mount --bind "$0" /etc/hosts && exec "$@"'
-const FETCH = 'fetch(process.argv[1]).then(async (r) => console.log(r.status, await r.text()))'
+const TOKEN = '7a'.repeat(32)
+const FETCH = `fetch(process.argv[1], { headers: { authorization: 'Bearer ${TOKEN}' } })
+  .then(async (r) => console.log(r.status, await r.text()))`
 
 let missing: string | undefined
 let chart: RenderedChart
@@ -30,6 +32,7 @@ let links: NetworkLinks | undefined
 beforeEach(async () => {
   cluster = new RealCluster()
   await cluster.prepare()
+  writeFileSync(join(cluster.folder, 'data.token'), TOKEN)
 })
 afterEach(async () => {
   await cluster.stop()
@@ -72,6 +75,7 @@ test.for<[string, IpFamily[]]>([
 function podFlags(ip: string, pod: string): string[] {
   const files = {
     WEIR_SECRET_FILE: cluster.secretFile,
+    WEIR_DATA_TOKEN_FILE: join(cluster.folder, 'data.token'),
     WEIR_RULES: cluster.rulesFile,
     WEIR_DATA_DIR: join(cluster.folder, pod),
   }
