@@ -52,11 +52,12 @@ export class Api {
   async apply({ rate = '100/s', sidecar = {} }: Settings = {}): Promise<void> {
     const rules = [
       { name: 'steady', limits: [{ rate }], overshoot: '25%' },
-      { name: 'quota', limits: [{ rate: `${QUOTA}/d`, burst: QUOTA }] },
+      // With a limit of a day, a pod with a wrong cluster key would wait: see wrong-key.slow.test.ts.
+      { name: 'quota', limits: [{ rate: `${QUOTA}/12h`, burst: QUOTA }] },
     ]
     const values = {
       image: 'api:local',
-      weir: { sidecar, acceptQuotaLoss: true, rules: { version: 1, rules } },
+      weir: { sidecar, rules: { version: 1, rules } },
     }
     const items = renderExample(stringify(values)).manifests
     const list = JSON.stringify({ kind: 'List', apiVersion: 'v1', items })
