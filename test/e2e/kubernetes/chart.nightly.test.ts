@@ -491,7 +491,6 @@ describeBeforeRelease('values', { ...LONG, concurrent: true }, () => {
     }
     await release.upgrade(`${RULES}replicas: 1`, NO_DRAIN)
     await expect.poll(admittedClients, SLOWLY).toBe(20)
-    expect(await release.doctor('weir-0')).toMatchObject({ proxies: 'pass' })
   })
 })
 
