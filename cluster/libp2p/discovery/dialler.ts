@@ -193,6 +193,8 @@ export class Dialler {
       if (type !== ANSWERED) return
       isAnswered = true
       isStarting = isOfStartingNode(detail as Uint8Array)
+      // With different keys, both sides read garbage, and may wait for more until the timeout.
+      this.refusedLinks.onWaiting(ip, peer, performance.now(), isStarting)
     }
     try {
       if (kind !== 'overlay') {

@@ -16,14 +16,14 @@ interface Answer {
   endedMs?: number
   /** Whether that has happened again, `REFUSED_AGAIN_MS` later. */
   isRepeated?: boolean
-  /** Whether the node there has said that it has not started yet. */
-  isStarting?: boolean
+  /** Whether the node there has said that it has not started yet. Undefined if it has not said either. */
+  isStarting?: boolean | undefined
 }
 
 interface Failure {
   readonly isAnswered: boolean
   readonly isLate: boolean
-  readonly isStarting?: boolean
+  readonly isStarting?: boolean | undefined
 }
 
 /**
@@ -50,8 +50,8 @@ export class RefusedLinks {
   }
 
   /** A node has answered, and may be starting. Like a late dial, that counts only before the first link. */
-  onWaiting(address: string, peer: NodeId | undefined, nowMs: number): void {
-    this.onFailure(address, peer, { isAnswered: true, isLate: true }, nowMs)
+  onWaiting(address: string, peer: NodeId | undefined, nowMs: number, isStarting?: boolean): void {
+    this.onFailure(address, peer, { isAnswered: true, isLate: true, isStarting }, nowMs)
   }
 
   /** The node that has answered is this one. */
@@ -66,7 +66,7 @@ export class RefusedLinks {
   onFailure(
     address: string,
     peer: NodeId | undefined,
-    { isAnswered, isLate, isStarting = false }: Failure,
+    { isAnswered, isLate, isStarting }: Failure,
     nowMs: number,
   ): void {
     if (isLate && (!isAnswered || this.#wasLinked)) return
@@ -79,9 +79,11 @@ export class RefusedLinks {
     else end(answer, nowMs)
   }
 
-  /** Whether an attempt has ended without a link at a node that has started. */
+  /** Whether a node that has started gives no link. If it says so itself, the attempt need not have ended. */
   get includeStartedNode(): boolean {
-    return [...this.#answers.values()].some((one) => one.endedMs !== undefined && !one.isStarting)
+    return [...this.#answers.values()].some(({ endedMs, isStarting }) => {
+      return isStarting === undefined ? endedMs !== undefined : !isStarting
+    })
   }
 
   onLinkUp(peer: NodeId): void {

@@ -1,13 +1,15 @@
 import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../../bench/harness/program.ts'
 import { WEIR_COMMAND } from '../../../bench/harness/weir-process.ts'
-import { REFUSED_AGAIN_MS } from '../../../cluster/libp2p/resource-limits.ts'
+import { CONNECTION_TIMEOUT_MS, REFUSED_AGAIN_MS } from '../../../cluster/libp2p/resource-limits.ts'
 import { REFUSAL_MS } from '../../../cluster/membership/refusals.ts'
 import { writePreSharedKey } from '../../../src/cli/commands/keygen.ts'
 import type { Answer } from '../../../src/core/limiter/check.ts'
@@ -100,6 +102,19 @@ function probesOf({ url }: RealNode): Promise<number[]> {
     ['startupz', 'readyz'].map(async (path) => (await fetch(`${url}/${path}`)).status),
   )
 }
+
+test('with a quota, a node waits also if the old node is too busy to end the handshake', async () => {
+  const own = await emptyCluster(QUOTA_RULES)
+  const [port = 0] = await freePorts(['127.0.0.1'])
+  // A node that has started begins with a random nonce.
+  const busy = createServer((socket) => socket.on('error', () => undefined).write(randomBytes(24)))
+  await once(busy.listen(port, '127.0.0.1'), 'listening')
+  onTestFinished(() => void busy.close())
+  const node = await own.launch('new', [`127.0.0.1:${port}`], NO_WAIT)
+  const endMs = performance.now() + 3 * CONNECTION_TIMEOUT_MS
+  for (; performance.now() < endMs; await delay(200))
+    expect(await probesOf(node)).not.toContain(200)
+})
 
 test('with a quota, no number of nodes with a wrong key passes its probes, and the old node goes on', async () => {
   const own = await emptyCluster(QUOTA_RULES)
