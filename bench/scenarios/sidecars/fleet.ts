@@ -23,6 +23,8 @@ const UNREADY_MS = 500
 const GRACE_MS = 30_000
 /** The name that has the addresses of all pods, like a headless Service. */
 const SEEDS = 'weir-peers'
+/** As in the chart. */
+const SEED_FLAGS = ['--wait-for-seeds', 'true', '--seeds-list-all-nodes', 'true']
 const PEER_PORT = 24_001
 /** `ip netns exec` gives each process its own mounts. Pods yield to the process that measures them. */
 const IN_POD = 'mount --bind "$0" /etc/hosts && exec nice -n 10 "$@"'
@@ -272,7 +274,7 @@ export class Fleet {
       ...['--admin', `unix:${this.#path(`${name}.admin`)}`],
       ...['--zone', zone],
       ...['--peer-listen', `${this.#network.addressOf(name)}:${PEER_PORT}`],
-      ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, '--wait-for-seeds', 'true'] : []),
+      ...(this.#isCluster ? ['--seeds', `${SEEDS}:${PEER_PORT}`, ...SEED_FLAGS] : []),
     ]
   }
 
