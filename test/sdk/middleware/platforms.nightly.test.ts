@@ -21,7 +21,8 @@ import { collectWarnings } from './warnings.ts'
 
 const { peerDependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
 const VERSIONS = {
-  'express-oldest': 'express@4.0.0',
+  // Earlier ones cannot answer a GET on Node 26, which has no `response._headers`.
+  'express-oldest': 'express@4.15.0',
   'express-newest': 'express@latest',
   'fastify-oldest': `fastify@${peerDependencies.fastify.replaceAll('x', '0.0')}`,
   'fastify-newest': `fastify@${peerDependencies.fastify}`,
@@ -103,9 +104,6 @@ async function start(platform: string, setup: Setup = {}) {
 }
 
 describe.for(PLATFORMS)('%s', (platform) => {
-  // Express 4.0 has no number of proxies, and takes it for `true`.
-  const ofSetup = (lines: string[]) => lines.filter((line) => !line.includes('every address'))
-
   test.for(['before', 'after'] as const)(
     'with CORS %s the limit, preflights take no tokens of the key and a browser can read the denial',
     async (cors) => {
@@ -148,6 +146,6 @@ describe.for(PLATFORMS)('%s', (platform) => {
   test('an unknown rule is logged with its cause', async () => {
     const { send, log } = await start(platform, { options: { rule: 'apj' } })
     expect((await send('GET', CALL)).status).toBe(200)
-    expect(ofSetup(await log())).toEqual([expect.stringMatching(/unknown_rule.*"apj"/)])
+    expect(await log()).toEqual([expect.stringMatching(/unknown_rule.*"apj"/)])
   })
 })
