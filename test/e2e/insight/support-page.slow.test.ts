@@ -5,6 +5,7 @@ import { limitsText } from '../../../src/control/managed/views/limits-text.ts'
 import { browserOfTest, openPage } from '../../support/http/browser.ts'
 import { fetchJson } from '../../support/http/json-requests.ts'
 import { changeLimit } from '../../support/limits/limit-changes.ts'
+import { repeatIfLate } from '../../support/processes/late-owners.ts'
 import { checkAt } from '../../support/processes/node-requests.ts'
 import { temporaryCluster } from '../../support/processes/test-clusters.ts'
 
@@ -61,24 +62,27 @@ async function expectRates(page: Page, rates: readonly string[]): Promise<void> 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 
 test('a refused key shows its limit and its wait, and can be reset', async ({ skip }) => {
-  const page = await open(skip)
-  await check('api', 'refused', { cost: 3 })
-  const { allowed, retryAfterMs } = await check('api', 'refused')
-  expect(allowed).toBe(false)
-  await explain(page, 'api', 'refused')
-  const why = page.getByText('It has used up its limit of 6/h. The next check fits in')
-  const waitMs = 1_000 * Number(/([\d.]+) s\./.exec((await why.textContent()) ?? '')?.[1])
-  expect(waitMs).toBeLessThanOrEqual(retryAfterMs + 100)
-  expect(waitMs).toBeGreaterThan(retryAfterMs - 60_000)
+  await repeatIfLate(cluster.nodes, async (attempt) => {
+    const key = `refused-${attempt}`
+    const page = await open(skip)
+    await check('api', key, { cost: 3 })
+    const { allowed, retryAfterMs } = await check('api', key)
+    expect(allowed).toBe(false)
+    await explain(page, 'api', key)
+    const why = page.getByText('It has used up its limit of 6/h. The next check fits in')
+    const waitMs = 1_000 * Number(/([\d.]+) s\./.exec((await why.textContent()) ?? '')?.[1])
+    expect(waitMs).toBeLessThanOrEqual(retryAfterMs + 100)
+    expect(waitMs).toBeGreaterThan(retryAfterMs - 60_000)
 
-  await button(page, 'Reset its usage').click()
-  await button(page, 'Cancel').click()
-  expect((await check('api', 'refused')).allowed).toBe(false)
-  await button(page, 'Reset its usage').click()
-  await page.getByRole('dialog').getByText('That includes quotas').waitFor()
-  await button(page, 'Reset it').click()
-  await page.getByText('The key has all its tokens again.').waitFor()
-  await expect.poll(async () => (await check('api', 'refused')).allowed).toBe(true)
+    await button(page, 'Reset its usage').click()
+    await button(page, 'Cancel').click()
+    expect((await check('api', key)).allowed).toBe(false)
+    await button(page, 'Reset its usage').click()
+    await page.getByRole('dialog').getByText('That includes quotas').waitFor()
+    await button(page, 'Reset it').click()
+    await page.getByText('The key has all its tokens again.').waitFor()
+    await expect.poll(async () => (await check('api', key)).allowed).toBe(true)
+  })
 })
 
 test('a raised quota keeps the rate, and a limit goes only if it is removed', async ({ skip }) => {

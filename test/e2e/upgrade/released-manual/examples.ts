@@ -69,6 +69,19 @@ const CHANGED: readonly Listed<Bench>[] = [
     },
   })),
   {
+    page: 'docs/tasks/simulations.md',
+    language: 'text',
+    text: 'refusal by debt',
+    // The simulated figures follow the core. The columns and the advice stay.
+    async run(code, bench) {
+      const rules = '{ version: 1, rules: [{ name: api, limits: [{ rate: 100/m }] }] }'
+      bench.files.write('api.yaml', rules)
+      const printed = await bench.shell('weir sim overshoot --rules api.yaml --nodes 2-3')
+      const lines = code.trim().split('\n')
+      for (const line of [lines[0], lines.at(-1)]) expect(printed).toContain(line)
+    },
+  },
+  {
     page: 'docs/start/first-limit.md',
     language: 'text',
     text: '=> DENY',
