@@ -138,6 +138,14 @@ export function clockSpreadMs(experiment: Experiment): number {
   return Math.max(...offsets) - Math.min(...offsets) + clockStepsMs(experiment)
 }
 
+/** How far the steps until this time have set the clock of a node forward. */
+export function steppedAheadMs({ faults }: Experiment, node: NodeId, atMs: number): number {
+  return faults.reduce((sum, step) => {
+    const isEarlierStep = step.type === 'clock-step' && step.node === node && step.atMs <= atMs
+    return isEarlierStep ? sum + step.byMs : sum
+  }, 0)
+}
+
 export function clockStepsMs({ faults }: Experiment): number {
   return faults.reduce(
     (sum, fault) => (fault.type === 'clock-step' ? sum + Math.abs(fault.byMs) : sum),

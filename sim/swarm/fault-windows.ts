@@ -1,6 +1,6 @@
 import { START_AHEAD_MS_MAX } from '../../cluster/membership/clock-offsets.ts'
 import type { NodeId } from '../../crdt/node-id.ts'
-import { type Experiment, nodesOf } from '../engine/experiment.ts'
+import { type Experiment, nodesOf, steppedAheadMs } from '../engine/experiment.ts'
 import type { Fault } from '../engine/faults/fault.ts'
 
 /**
@@ -37,10 +37,7 @@ function refusalAfter(
 ): FaultWindow | undefined {
   if (!ENDS_PROCESS.includes(fault.type) || !('node' in fault)) return undefined
   const { node } = fault
-  const aheadMs = experiment.faults.reduce((sum, step) => {
-    const isEarlierStep = step.type === 'clock-step' && step.node === node && step.atMs <= startMs
-    return isEarlierStep ? sum + step.byMs : sum
-  }, 0)
+  const aheadMs = steppedAheadMs(experiment, node, startMs)
   if (aheadMs <= START_AHEAD_MS_MAX) return undefined
   const nodes = nodesOf(experiment)
   const sides = [[node], nodes.filter((id) => id !== node)]

@@ -1,6 +1,12 @@
+import { START_AHEAD_MS_MAX } from '../../../cluster/membership/clock-offsets.ts'
 import type { NodeId } from '../../../crdt/node-id.ts'
 import type { LimitPolicy } from '../../../src/core/limiter/policy.ts'
-import { clockStepsMs, type Experiment, hasQuotas } from '../../engine/experiment.ts'
+import {
+  clockStepsMs,
+  type Experiment,
+  hasQuotas,
+  steppedAheadMs,
+} from '../../engine/experiment.ts'
 import type { Host } from '../../engine/host/host.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import {
@@ -101,7 +107,21 @@ export const exactAdmissions: Oracle = {
 /** How much the time between two answers can differ from that between their decisions, by the nodes' clocks. */
 function slackMsOf(experiment: Experiment): number {
   const offsetMs = Math.max(0, ...(experiment.clockOffsetsMs ?? []).map(Math.abs))
-  return LATENCY_MS_MAX + 1 + 2 * Math.min(CLOCK_ERROR_MS_MAX, offsetMs + clockStepsMs(experiment))
+  const errorMs = Math.min(CLOCK_ERROR_MS_MAX, offsetMs + clockStepsMs(experiment))
+  return LATENCY_MS_MAX + 1 + 2 * errorMs + joinsAheadMs(experiment)
+}
+
+/**
+ * A node that starts with its clock ahead refills the keys that move to it by the difference. If it is too far
+ * ahead, the simulator lacks its restart with a corrected time, so it joins once its start is near enough.
+ */
+function joinsAheadMs(experiment: Experiment): number {
+  const aheadMs = experiment.faults.map((fault) => {
+    if (fault.type !== 'start') return 0
+    const byMs = steppedAheadMs(experiment, fault.node, fault.atMs)
+    return fault.atMs + byMs - START_AHEAD_MS_MAX < experiment.safetyMs ? byMs : 0
+  })
+  return Math.max(0, ...aheadMs)
 }
 
 function keepsLimits(experiment: Experiment, name: string): boolean {
