@@ -134,7 +134,12 @@ export class JoinProblems {
   }
 
   onFault(fault: Libp2pFault): void {
-    if (fault.type === 'self-dialled') this.#hasFoundItself = true
+    if (fault.type === 'self-dialled') {
+      this.#hasFoundItself = true
+      // The name of a new Service resolves only after a moment. A name that still fails is reported again.
+      for (const [address, { isUnresolved }] of this.#problems)
+        if (isUnresolved) this.#problems.delete(address)
+    }
     const explained = explainFault(fault)
     if (explained === undefined) return
     const earlier = this.#problems.get(explained.address)

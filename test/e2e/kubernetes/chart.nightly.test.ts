@@ -468,7 +468,8 @@ describeBeforeRelease('values', { ...LONG, concurrent: true }, () => {
       const isMutual = variant === 'client certificates'
       const tls = `tls: { secretName: tls, requireClientCertificate: ${isMutual} }`
       await release.upgrade(`${RULES}replicas: 1\n${tls}`)
-      expect(await release.doctor('weir-0')).toMatchObject({ reachable: 'pass', ready: 'pass' })
+      const healthy = { reachable: 'pass', ready: 'pass', members: 'pass' }
+      expect(await release.doctor('weir-0')).toMatchObject(healthy)
       expect(await release.helmTest()).toMatchObject({ status: 0 })
       const [cert, key, ca] = Object.values(files).map((path) => readFileSync(path, 'utf8'))
       const check = { ...checkOf(await release.url('https'), 'slow', 'a'), ca, servername: 'weir' }
