@@ -83,7 +83,7 @@ function covering(entry: OfOneKey, later: readonly LaterLimits[], present: OfOne
 }
 
 /** The first limits of an entry, and all later ones. */
-function layersOf(entry: OfOneKey): readonly LaterLimits[] {
+export function layersOf(entry: OfOneKey): readonly LaterLimits[] {
   const { limits, expires, afterwards = [] } = entry
   return [
     { limits, ...(expires !== undefined && { expires }), ...billingDayOf(entry) },

@@ -1,11 +1,16 @@
 import { isBlock } from '../../control/managed/blocks.ts'
-import { uncovered } from '../../control/managed/later-limits.ts'
-import { isOfOneKey } from '../../control/managed/limit-entry.ts'
+import { expiryMsOf, layersOf } from '../../control/managed/later-limits.ts'
+import { isOfOneKey, type LaterLimits } from '../../control/managed/limit-entry.ts'
 import { defaultAlgorithm } from '../../control/managed/limit-index.ts'
 import type { ManagedLimits } from '../../control/managed/managed-limits.ts'
 import { isPattern } from '../../rules/book/override-table.ts'
 import type { RuleBook } from '../../rules/book/rule-book.ts'
-import { isTiered, type RuleDefinition, type TierDefinition } from '../../rules/definition.ts'
+import {
+  isTiered,
+  type OverrideDefinition,
+  type RuleDefinition,
+  type TierDefinition,
+} from '../../rules/definition.ts'
 import type { LimitsInput } from '../../rules/limits-input.ts'
 import { foldSelector } from '../../rules/matching/selector.ts'
 import { writtenLimits } from '../../rules/render-limit.ts'
@@ -20,7 +25,7 @@ export interface PresentLimits {
   readonly billing_day?: string | undefined
   /** When the key's own limits end. */
   readonly expires?: string
-  /** With `expires`: the limits that last. Several if they depend on a tier that is not named. */
+  /** With `expires`: the limits that last. Several if they depend on a tier that is not named, none if checks bring them. */
   readonly lasting?: readonly LimitsInput[]
   /** If the limits are those of a tier: all tiers, and the key's if it is known. */
   readonly tiers?: readonly { readonly tier: string; readonly limits: LimitsInput }[]
@@ -53,10 +58,16 @@ export async function presentLimitsOfKey(
   const ofRule = presentLimitsOfRule(book, rule)
   const { tiers } = ofRule
   const possible = tiers?.filter((one) => tier === undefined || one.tier === foldSelector(tier))
-  const usual = (possible ?? [ofRule]).map(({ limits }) => limits ?? [])
-  const covered = isPattern(key) ? belowBlock(node.limits, rule, key) : undefined
-  const own = covered ?? ownLimits(book, rule, key, nowMs)
-  if (own !== undefined) return own.expires === undefined ? own : { lasting: usual, ...own }
+  const layers = layersOfKey(node.limits, rule, key, nowMs).filter((one) => !isBlock(one.limits))
+  if (layers[0] !== undefined) {
+    const own = layers[0] as PresentLimits
+    if (own.expires === undefined) return own
+    const last = layers.find((one) => one.expires === undefined)
+    if (last !== undefined) return { ...own, lasting: [last.limits as LimitsInput] }
+    const isOfRequests = book.definitions.some((one) => one.name === rule && one.limitsFromRequest)
+    const usual = isOfRequests && tier === undefined ? [] : (possible ?? [ofRule])
+    return { ...own, lasting: usual.map(({ limits }) => limits ?? []) }
+  }
   const requested = tier === undefined ? await node.checks.lastLimits.find(rule, key) : undefined
   if (requested !== undefined)
     return requested.limits === undefined ? { isUnknown: true } : { limits: requested.limits }
@@ -65,38 +76,43 @@ export async function presentLimitsOfKey(
   return { ...tiers.find((one) => one.tier === name), tiers }
 }
 
-function ownLimits(
-  book: RuleBook,
+/** The overrides of a key from this time on, in the order in which they apply, and with blocks. */
+function layersOfKey(
+  limits: ManagedLimits,
   rule: string,
   key: string,
-  nowMs: number,
-): PresentLimits | undefined {
-  const ownAt = (atMs: number) =>
-    book.named(rule, key, () => undefined, atMs, undefined, { skipsBlocks: true })?.override
-  const own = ownAt(nowMs)
-  if (own === undefined) return undefined
-  const present = { limits: written(book, own), billing_day: own.billingDay }
-  if (own.expiresMs === undefined) return present
-  let last: typeof own | undefined = own
-  while (last?.expiresMs !== undefined) last = ownAt(last.expiresMs)
-  const expires = new Date(own.expiresMs).toISOString()
-  return { ...present, expires, ...(last && { lasting: [written(book, last) ?? []] }) }
+  fromMs: number,
+): readonly LaterLimits[] {
+  const find = (skipsBlocks: boolean) =>
+    limits.book.named(rule, key, () => undefined, fromMs, undefined, { skipsBlocks })?.override
+  const override = find(true) ?? find(false)
+  if (override === undefined) return []
+  const all = isPattern(override.key)
+    ? layersOfPattern(limits, rule, override.key)
+    : [asLayer(limits.book, override)]
+  const layers = all.filter((one) => expiryMsOf(one) > fromMs)
+  const endMs = expiryMsOf(layers.at(-1) ?? {})
+  return Number.isFinite(endMs) ? [...layers, ...layersOfKey(limits, rule, key, endMs)] : layers
 }
 
-/** The rules have only the block of a pattern, and not the limits that it covers. */
-function belowBlock(limits: ManagedLimits, name: string, key: string): PresentLimits | undefined {
+/** The rules in force have only the present limits of a pattern, and not those that these cover. */
+function layersOfPattern(limits: ManagedLimits, name: string, key: string): readonly LaterLimits[] {
   const id = limits.ids.idOf({ kind: 'key', name, key }, limits.rule(name))
   const entry = limits.presentEntry(limits.store.get(id)?.value)
-  if (entry === undefined || !isOfOneKey(entry) || !isBlock(entry.limits)) return undefined
-  const covered = uncovered(entry, limits.nowMs())
-  if (covered === undefined) return undefined
-  const { expires, billing_day, afterwards } = covered
-  const last = afterwards?.find((one) => one.expires === undefined)
+  const { file } = limits
+  const ofFile = file.definition.overrides.filter((one) => one.rule === name && one.key === key)
+  return [
+    ...(entry !== undefined && isOfOneKey(entry) ? layersOf(entry) : []),
+    ...ofFile.map((one) => asLayer(file, one)),
+  ]
+}
+
+function asLayer(book: RuleBook, override: OverrideDefinition): LaterLimits {
+  const { limits, expiresMs, billingDay } = override
   return {
-    limits: covered.limits as LimitsInput,
-    billing_day,
-    ...(expires !== undefined && { expires }),
-    ...(last && { lasting: [last.limits as LimitsInput] }),
+    limits: writtenLimits(limits, defaultAlgorithm(book)),
+    ...(expiresMs !== undefined && { expires: new Date(expiresMs).toISOString() }),
+    ...(billingDay !== undefined && { billing_day: billingDay }),
   }
 }
 

@@ -92,7 +92,7 @@ export const OPERATION_TEXTS: Readonly<Record<string, readonly string[]>> = {
   'get /api/v1/top': ['Without `rule`, it lists up to 20 rules. Nodes have one second to answer.'],
   'get /api/v1/present-limits': [
     'They lack grants and blocks. `limits` is absent if it depends on a tier that is not known: name one of `tiers` in the parameter `tier`.',
-    'If the limits of a key end at `expires`, `lasting` has those that follow without an end: one item, or one for each possible tier.',
+    'If the limits of a key end at `expires`, `lasting` has those that follow without an end: one item, one for each possible tier, or none if checks bring them.',
     '`isUnknown` means that the checks of the key bring limits, and its owner cannot name them.',
   ],
   'get /api/v1/usage': [

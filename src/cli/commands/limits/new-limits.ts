@@ -72,11 +72,10 @@ function assertNothingProlonged(
   if (expiryMsOf({ expires }) <= expiryMsOf({ expires: presentEnd })) return
   const results = [limits, ...lasting].map((one) => withEdited(countedLimits(one), edited))
   const other = results.find((one) => !isDeepStrictEqual(one, results[0]))
-  if (other === undefined) return
-  const remedy =
-    lasting.length > 1
-      ? 'name its tier with --tier'
-      : `end it now with a list of all limits, such as ${limitsFlag(other)}`
+  if (other === undefined && lasting.length > 0) return
+  let remedy = 'list all limits that shall apply'
+  if (lasting.length > 1) remedy = 'name its tier with --tier'
+  else if (other) remedy = `end it now with a list of all limits, such as ${limitsFlag(other)}`
   const message = `this key has ${limitsText(limits)} only for a time, and the change would prolong that: add --until ${presentEnd}, so that both end together, or ${remedy}`
   throw new CommandError(message, { exit: 'usage' })
 }

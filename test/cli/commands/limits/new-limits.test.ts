@@ -27,6 +27,7 @@ const RULES = {
     { name: 'quota', limits: [{ rate: '500/month' }] },
     { name: 'closed', limits: [{ rate: '0/s' }] },
   ],
+  overrides: [{ rule: 'quota', key: 'file-*', limits: [{ rate: '900/month' }] }],
 }
 
 const nodes = nodesToClose()
@@ -125,6 +126,35 @@ test.each(['a', 'b-*'])(
   },
 )
 
+test.each(['b-*', '192.0.2.0/24'])(
+  '%s keeps its own quota below a temporary change',
+  async (key) => {
+    const set = (words: string) => stored(`--rule api --key ${key} --limits ${words}`)
+    await set('900/month')
+    await set('60/h --until 2h')
+    expect(await set('90/h')).toEqual([{ rate: '90/h' }, { ...QUOTA, rate: '900/month' }])
+    await set('500/month --until 2h')
+    expect(await set('60/h')).toMatch(/would prolong that.*"900\/month"/)
+  },
+)
+
+test.each([
+  ['b-*', 'b-1'],
+  ['file-*', 'file-1'],
+  ['file-*', 'file-*'],
+])('while %s is blocked or raised, %s keeps the quota below', async (pattern, key) => {
+  await stored('--rule quota --key b-* --limits 900/month')
+  const change = `--rule quota --key ${key} --limits 9/m`
+  await stored(`--rule quota --key ${pattern} --limits 2000/month --until 1h`)
+  expect(await stored(change)).toMatch(/would prolong that.*"900\/month"/)
+  await weir(`limits rm --rule quota --key ${pattern}`)
+  await weir(`limits block --rule quota --key ${pattern}`)
+  await stored(change)
+  if (key === pattern) await weir(`limits rm --rule quota --key ${pattern}`)
+  const present = await fetch(`${admin}/api/v1/present-limits?rule=quota&key=${key}`)
+  expect(await present.json()).toEqual({ limits: [{ rate: '900/month' }, { rate: '9/m' }] })
+})
+
 test('a change of the rate does not prolong a raise of the quota', async () => {
   const raised = { ...QUOTA, rate: '900/month' }
   await stored('--rule api --key a --limits 900/month --until 2h')
@@ -166,6 +196,13 @@ test('limits that the checks bring are kept, or asked for', async () => {
   ])
   await weir('limits grant --rule brought --key b --amount 7 --id ticket')
   expect(await stored('--rule brought --key b --limits 300/m')).toContain('not known now')
+})
+
+test('a refusal does not suggest the quota of the rule if checks bring their own', async () => {
+  await node.check({ rule: 'brought', key: 'a', limits: [{ rate: '9/m' }, { rate: '900/month' }] })
+  await stored('--rule brought --key a --limits 200/m --until 2h')
+  const answer = await stored('--rule brought --key a --limits 300/m')
+  expect(answer).toMatch(/would prolong that.*or list all limits that shall apply$/)
 })
 
 test.each([
