@@ -119,13 +119,16 @@ export class MembershipSync {
     this.#send(peer, rotated.slice(0, FRAME_MEMBERS_MAX - 1), nowMs)
   }
 
-  /** Tells a peer which of the members that it misses have left or ended. */
+  /** Tells a peer which of the members that it misses have left, ended or been outvoted. */
   onAbsences(peer: NodeId, absences: readonly Absence[], nowMs: number): void {
-    const missed = absences.filter(({ evidence }) => evidence.length === 0).map(({ id }) => id)
-    const ended = this.#records(missed).filter(({ id, state }) => {
-      return state === 'left' || (this.#membership.absence(id, nowMs)?.evidence.length ?? 0) > 0
+    const outdated = absences.filter(({ id, evidence, vote }) => {
+      if (evidence.length > 0) return false
+      const known = this.#membership.absence(id, nowMs)
+      if (known === undefined) return this.#membership.record(id)?.state === 'left'
+      return known.evidence.length > 0 || (known.vote.isOutvoted && !vote.isOutvoted)
     })
-    if (ended.length > 0) this.#send(peer, ended, nowMs)
+    const records = this.#records(outdated.map(({ id }) => id))
+    if (records.length > 0) this.#send(peer, records, nowMs)
   }
 
   /** Sends what this node knows about these members to all peers. */

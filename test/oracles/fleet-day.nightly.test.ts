@@ -22,3 +22,9 @@ test('after a split, a pod learns within one round of its peers which pods have 
   expect(steps.join('; ')).toContain('deploy to 49; blue-green to 3; heal')
   expect(violations).toEqual([])
 }, 600_000)
+
+test('a pod that joins after the loss of a zone soon learns that the lost pods are outvoted', () => {
+  const { steps, violations } = playDay(814_507_233, 60, 7)
+  expect(steps.join('; ')).toContain('n80,n92; out to 55')
+  expect(violations).toEqual([])
+}, 600_000)

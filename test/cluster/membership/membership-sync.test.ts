@@ -114,3 +114,22 @@ describe('a peer with another view', () => {
     expect(sentMembers()).toBe(201)
   })
 })
+
+it('tells a peer that asks about a dead member when the majority has outvoted it', () => {
+  const { membership, sync, sentMembers } = createSync(SMALL_PEERS)
+  const { id } = memberRecord('lost')
+  membership.merge(memberRecord(id), START_MS)
+  membership.merge(memberRecord(id, 'dead'), LATER_MS)
+  const ask = (isOutvoted: boolean) => {
+    const vote = { part: 0.1, isOutvoted }
+    sync.onAbsences(PEER, [{ id, forMs: 9_000, deadForMs: 0, evidence: [], vote }], LATER_MS)
+    return sentMembers()
+  }
+  expect(ask(false)).toBe(0)
+
+  membership.merge(memberRecord('new', 'joining'), LATER_MS)
+  membership.merge(memberRecord('new'), LATER_MS)
+
+  expect(membership.votes.outvotedCount).toBe(1)
+  expect([ask(false), ask(true)]).toEqual([2, 0])
+})
