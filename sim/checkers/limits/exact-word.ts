@@ -64,6 +64,9 @@ export const exactAdmissions: Oracle = {
   watch(context) {
     const { experiment, timeline, model, judges, report } = context
     const slackMs = slackMsOf(experiment)
+    const steadyRules = experiment.rules
+      .map(({ name }) => name)
+      .filter((name) => keepsLimits(experiment, name))
     const losses = new Losses(context)
     const uses = new Map<string, { sinceMs: number; limits: readonly ExactUse[] }>()
     /** A refund may reach the owner at any later time, so it widens the bound for good. */
@@ -82,7 +85,7 @@ export const exactAdmissions: Oracle = {
         losses.update()
         const isTimed = answeredMs - requestedMs <= LATENCY_MS_MAX && requestedMs > losses.lastMs
         const isPlain = answer.decidedBy === 'owner' && request.maxWaitMs === undefined
-        const hasOneLimit = !timeline.rulesDiffer && keepsLimits(experiment, key.rule)
+        const hasOneLimit = !timeline.rulesDiffer && steadyRules.includes(key.rule)
         if (!judges(isTimed && isPlain && hasOneLimit)) return
         if (uses.get(key.name)?.sinceMs !== losses.lastMs) uses.delete(key.name)
         const { limits } = getOrCreate(uses, key.name, () => {
