@@ -26,7 +26,8 @@ export const singleWriter: Oracle = {
             actorCounts.incarnation === currentActorOf(world, heldKey.node).incarnation
           const isHonest = isOwn || !timeline.hasInflatedCounts
           const hasOtherTimes =
-            timeline.wasSlow(actorCounts.node) || timeline.mayCountEarlier(key.rule, heldKey.limit)
+            timeline.wasSlow(actorCounts.node) ||
+            timeline.mayCountEarlier(key.rule, heldKey.limit, actorCounts.node)
           if (!judges(isHonest && !hasOtherTimes)) return []
           return describeExcess(key, heldKey, actorCounts, timeline) ?? []
         }),

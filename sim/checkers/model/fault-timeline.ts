@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../crdt/node-id.ts'
 import { type Slicing, sliceAt } from '../../../crdt/sliced-counter.ts'
-import { type Experiment, isFair, READY_MS } from '../../engine/experiment.ts'
+import { type Experiment, isFair, READY_MS, steppedAheadMs } from '../../engine/experiment.ts'
 import type { Fault } from '../../engine/faults/fault.ts'
 import { getOrCreate } from '../../engine/maps.ts'
 import { OBSERVER_INTERVAL_MS, type Observer } from '../../engine/observer.ts'
@@ -150,10 +150,13 @@ export class FaultTimeline {
 
   /**
    * Whether these counts may contain a check that has waited for a silent node. Under `on_partition: fair` it
-   * counts from its arrival, but the ledger has the time of its decision.
+   * counts from its arrival, but the ledger has the time of its decision. An `author` whose clock is ahead
+   * writes slices that last longer.
    */
-  mayCountEarlier(rule: string, { slices, sliceMs }: Slicing): boolean {
-    const keptMs = slices * sliceMs + FALLBACK_MS
+  mayCountEarlier(rule: string, { slices, sliceMs }: Slicing, author?: NodeId): boolean {
+    const aheadMs =
+      author === undefined ? 0 : steppedAheadMs(this.#experiment, author, this.#experiment.safetyMs)
+    const keptMs = slices * sliceMs + FALLBACK_MS + Math.max(0, aheadMs)
     return isFair(this.#experiment, rule) && this.#world.nowMs - this.#unansweredMs < keptMs
   }
 
