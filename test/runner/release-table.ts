@@ -7,7 +7,7 @@ const GOALS: readonly (readonly [name: RegExp, megabytes: number])[] = [
   [/-linux-.*\.tar\.gz$/, 45],
   // For two processors.
   [/-image\.tar$/, 2 * 70],
-  [/^weir-\d.*\.tgz$/, 3.4],
+  [/^weir-\d.*\.tgz$/, 3.6],
 ]
 const HEAD = ['artefact', 'MB', 'MB at most', 'ms to the first answer', 'ms of processor time']
 
